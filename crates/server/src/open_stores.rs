@@ -202,11 +202,15 @@ pub(crate) fn open_log(
     dir: &DataDir,
     path: &Path,
 ) -> Result<(Wal, esker_wal::Recovery), WalError> {
+    Wal::open(&world.disk, &world.random, path, &log_options(dir))
+}
+
+pub(crate) fn log_options(dir: &DataDir) -> WalOptions {
     let identity = dir.identity();
     let mut wal_identity = [0; 32];
     wal_identity[..16].copy_from_slice(identity.cluster.as_bytes());
     wal_identity[16..24].copy_from_slice(&identity.node.0.to_be_bytes());
-    Wal::open(&world.disk, &world.random, path, &WalOptions::new(wal_identity))
+    WalOptions::new(wal_identity)
 }
 
 fn log(world: &World, dir: &DataDir, engine: &dyn Engine) -> Result<Wal, StartError> {

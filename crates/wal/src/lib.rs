@@ -27,6 +27,7 @@ mod segment;
 mod segments;
 mod shared;
 mod stream;
+mod synced;
 mod telemetry;
 #[cfg(test)]
 mod tests;

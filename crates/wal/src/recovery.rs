@@ -1,9 +1,9 @@
 //! What a crash left: which records survived, where the log goes on, and whether anything is gone that was
 //! promised.
 //!
-//! The rule for bytes that don't verify: if they lie before a position that a later frame says was synced, or in
-//! a segment that isn't the last, they are damage, and the log isn't opened. Otherwise they are the tail of a
-//! batch that nobody was told about, and are cut.
+//! The rule for bytes that don't verify: if they lie before a position that a later frame or the file `synced` says
+//! was synced, or in a segment that isn't the last, they are damage, and the log isn't opened. Otherwise they are the
+//! tail of a batch that nobody was told about, and are cut.
 
 use crate::error::WalError;
 use crate::frame::LogPosition;
@@ -16,6 +16,7 @@ use crate::segment::{
 };
 use crate::segments::{Active, Pool};
 use crate::stream::Stream;
+use crate::synced::{SyncedEnd, recorded_end};
 use crate::zero_fill::ZeroFill;
 use esker_env::{Allocation, Disk, DiskFile, OpenMode, Random};
 use std::collections::BTreeMap;
@@ -42,13 +43,17 @@ pub struct Cut {
     pub offset: u64,
 }
 
+/// The segment files, by number.
+type Files = BTreeMap<u64, Arc<dyn DiskFile>>;
+
 /// A log that can go on.
 pub(crate) struct Recovered {
     pub(crate) index: Index,
     pub(crate) stream: Stream,
     pub(crate) pool: Pool,
     pub(crate) active: Active,
-    pub(crate) files: BTreeMap<u64, Arc<dyn DiskFile>>,
+    pub(crate) synced: SyncedEnd,
+    pub(crate) files: Files,
     pub(crate) next_frame: u64,
     pub(crate) cut: Option<Cut>,
 }
@@ -74,6 +79,16 @@ struct End {
     synced: Option<LogPosition>,
 }
 
+/// All whole frames of a log, read without changing it.
+struct Contents {
+    index: Index,
+    stream: Stream,
+    files: Files,
+    end: End,
+    /// Where the remains of torn frames end.
+    survivors_end: u64,
+}
+
 /// Reads the log in `dir`, or starts one if there is none.
 pub(crate) fn recover(
     disk: &Arc<dyn Disk>,
@@ -94,16 +109,37 @@ pub(crate) fn recover(
         }
     }
     let segments = open_segments(&**disk, dir, &numbers, options)?;
-    let mut recovered = match segments.last() {
-        Some(last) => follow(&segments, last, pool, options)?,
-        None => start(pool, options)?,
+    let synced = || SyncedEnd::open(&**disk, dir, segments.iter().rev().map(|found| found.header.salt));
+    let mut recovered = match segments.last().zip(read(&segments, options)?) {
+        Some((last, contents)) => {
+            check_recorded_end(&**disk, dir, last, &contents.end)?;
+            resume(last, contents, pool, synced(), options)?
+        }
+        None => start(pool, synced(), options)?,
     };
     disk.sync_dir(dir)?;
+    recovered.synced.record(&recovered.active);
     recovered.pool.refill()?;
     Ok(recovered)
 }
 
-fn start(mut pool: Pool, options: &WalOptions) -> Result<Recovered, WalError> {
+/// Reads what precedes the lost end of a log, and changes nothing. None if there is no log.
+pub(crate) fn remains(
+    disk: &dyn Disk,
+    dir: &Path,
+    options: &WalOptions,
+) -> Result<Option<(Index, Files)>, WalError> {
+    let mut numbers = Vec::new();
+    for entry in disk.list(dir)? {
+        if let FileRole::Segment(number) = role_of(&entry.name) {
+            numbers.push(number);
+        }
+    }
+    let contents = read(&open_segments(disk, dir, &numbers, options)?, options)?;
+    Ok(contents.map(|contents| (contents.index, contents.files)))
+}
+
+fn start(mut pool: Pool, synced: SyncedEnd, options: &WalOptions) -> Result<Recovered, WalError> {
     let active = pool.start(1, 1, 0)?;
     Ok(Recovered {
         index: Index::new(options.cache_bytes_max),
@@ -111,6 +147,7 @@ fn start(mut pool: Pool, options: &WalOptions) -> Result<Recovered, WalError> {
         pool,
         files: BTreeMap::from([(active.number, active.file.clone())]),
         active,
+        synced,
         next_frame: 1,
         cut: None,
     })
@@ -151,7 +188,8 @@ fn open_segments(
     Ok(segments)
 }
 
-fn follow(segments: &[Found], last: &Found, pool: Pool, options: &WalOptions) -> Result<Recovered, WalError> {
+/// None if there are no segments.
+fn read(segments: &[Found], options: &WalOptions) -> Result<Option<Contents>, WalError> {
     let mut index = Index::new(options.cache_bytes_max);
     let mut stream = Stream::default();
     let mut end: Option<End> = None;
@@ -163,11 +201,38 @@ fn follow(segments: &[Found], last: &Found, pool: Pool, options: &WalOptions) ->
         end = Some(replay(segment, age, &mut index, &mut stream)?);
         age = SegmentAge::Later;
     }
-    let Some(end) = end else { return start(pool, options) };
+    let Some((last, end)) = segments.last().zip(end) else { return Ok(None) };
     let survivors_end = check_tail(last, &end)?;
     if index.incomplete_group().is_some() {
         return Err(segments[0].corrupt(0, "entries that were never purged are missing before this segment"));
     }
+    let files = segments.iter().map(|found| (found.header.number, found.file.clone())).collect();
+    Ok(Some(Contents { index, stream, files, end, survivors_end }))
+}
+
+/// Refuses a log that ends before it once did.
+fn check_recorded_end(disk: &dyn Disk, dir: &Path, last: &Found, end: &End) -> Result<(), WalError> {
+    let here = LogPosition { segment: last.header.number, offset: end.offset };
+    match recorded_end(disk, dir, last.header.salt) {
+        Some(LogPosition { segment, .. }) if segment > here.segment => {
+            let path = dir.join(segment_name(segment));
+            Err(WalError::Corrupt { path, segment, offset: 0, what: "the last segment is missing" })
+        }
+        Some(recorded) if recorded > here => {
+            Err(last.corrupt(end.offset, "its end is missing or fails its checksum"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn resume(
+    last: &Found,
+    contents: Contents,
+    pool: Pool,
+    synced: SyncedEnd,
+    options: &WalOptions,
+) -> Result<Recovered, WalError> {
+    let Contents { index, stream, files, end, survivors_end } = contents;
     let file_bytes = settle_tail(last, &end, survivors_end, options)?;
     let cut =
         (survivors_end > end.offset).then(|| Cut { path: last.file.path().to_owned(), offset: end.offset });
@@ -180,8 +245,7 @@ fn follow(segments: &[Found], last: &Found, pool: Pool, options: &WalOptions) ->
         has_frames: end.offset > SEGMENT_HEADER_BYTES,
         zero_fill: ZeroFill::default(),
     };
-    let files = segments.iter().map(|found| (found.header.number, found.file.clone())).collect();
-    Ok(Recovered { index, stream, pool, active, files, next_frame: end.next_frame, cut })
+    Ok(Recovered { index, stream, pool, active, synced, files, next_frame: end.next_frame, cut })
 }
 
 /// A segment was synced to its end before the next was made, and the next one says where that end was.

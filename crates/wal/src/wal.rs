@@ -5,7 +5,7 @@ use crate::index::Found;
 use crate::index::GroupState;
 use crate::options::WalOptions;
 use crate::record::{Record, STATE_PAYLOAD_BYTES_MAX};
-use crate::recovery::{Recovered, Recovery, recover};
+use crate::recovery::{Recovered, Recovery, recover, remains};
 use crate::shared::{Completion, Durability, Shared, Status, WalCounters, cost};
 use crate::writer::Writer;
 use crate::{Refusal, reader};
@@ -23,8 +23,9 @@ use std::thread::JoinHandle;
 pub struct Wal {
     shared: Arc<Shared>,
     payload_bytes_max: u64,
-    /// None where the writer is a task.
+    /// None where the writer is a task, or there is none.
     writer: Option<JoinHandle<()>>,
+    has_lost_end: bool,
 }
 
 impl Wal {
@@ -41,14 +42,19 @@ impl Wal {
     ) -> Result<(Wal, Recovery), WalError> {
         options.validate()?;
         let recovered = recover(disk, random, dir, options)?;
-        let Recovered { index, stream, pool, active, files, next_frame, cut } = recovered;
+        let Recovered { index, stream, pool, active, synced, files, next_frame, cut } = recovered;
         let recovery = Recovery { groups: index.states(), segments: files.len() as u64, cut };
         let shared = Arc::new(Shared::new(index, files, dir.to_owned(), options.queue_bytes_max));
-        let mut writer = Writer::new(shared.clone(), stream, pool, active, next_frame);
+        let mut writer = Writer::new(shared.clone(), stream, pool, active, synced, next_frame);
         if OneThread::is_here() {
             tokio::spawn(writer.run_in_turn());
             return Ok((
-                Wal { shared, payload_bytes_max: options.payload_bytes_max(), writer: None },
+                Wal {
+                    shared,
+                    payload_bytes_max: options.payload_bytes_max(),
+                    writer: None,
+                    has_lost_end: false,
+                },
                 recovery,
             ));
         }
@@ -60,7 +66,33 @@ impl Wal {
         };
         let spawned = std::thread::Builder::new().name("esker-wal".to_owned()).spawn(body);
         let writer = Some(spawned.map_err(|_| WalError::WriterLost)?);
-        Ok((Wal { shared, payload_bytes_max: options.payload_bytes_max(), writer }, recovery))
+        Ok((
+            Wal { shared, payload_bytes_max: options.payload_bytes_max(), writer, has_lost_end: false },
+            recovery,
+        ))
+    }
+
+    /// Opens for reading what is left of a log that [`open`](Wal::open) refuses, and changes no file. None if more than its end
+    /// is damaged.
+    pub fn open_remains(disk: &dyn Disk, dir: &Path, options: &WalOptions) -> Result<Option<Wal>, WalError> {
+        let (index, files) = match remains(disk, dir, options) {
+            Ok(Some(remains)) => remains,
+            Ok(None) | Err(WalError::Corrupt { .. }) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        let shared = Arc::new(Shared::new(index, files, dir.to_owned(), options.queue_bytes_max));
+        shared.gate.close(&WalError::Closed);
+        Ok(Some(Wal {
+            shared,
+            payload_bytes_max: options.payload_bytes_max(),
+            writer: None,
+            has_lost_end: true,
+        }))
+    }
+
+    /// Whether these are the [remains](Wal::open_remains) of a log, after which acknowledged records may be missing.
+    pub fn has_lost_end(&self) -> bool {
+        self.has_lost_end
     }
 
     /// Appends `records` as one step: all are accepted or none. Waits only while the queue is full. When it

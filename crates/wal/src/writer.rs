@@ -11,6 +11,7 @@ use crate::record::{Record, encode_record};
 use crate::segments::{Active, Pool};
 use crate::shared::{Completion, Inner, Shared, Status, Submission};
 use crate::stream::Stream;
+use crate::synced::SyncedEnd;
 use crate::telemetry;
 use esker_env::disk_delay;
 use std::collections::VecDeque;
@@ -32,6 +33,7 @@ pub(crate) struct Writer {
     stream: Stream,
     pool: Pool,
     active: Active,
+    synced: SyncedEnd,
     next_frame: u64,
     frame: Batch,
 }
@@ -71,9 +73,10 @@ impl Writer {
         stream: Stream,
         pool: Pool,
         active: Active,
+        synced: SyncedEnd,
         next_frame: u64,
     ) -> Writer {
-        let writer = Writer { shared, stream, pool, active, next_frame, frame: Batch::default() };
+        let writer = Writer { shared, stream, pool, active, synced, next_frame, frame: Batch::default() };
         writer.publish_space();
         writer.publish_missing_spares();
         writer
@@ -243,6 +246,7 @@ impl Writer {
     fn flush(&mut self) -> Result<(), WalError> {
         if self.frame.records > 0 {
             self.write_frame()?;
+            self.synced.record(&self.active);
         }
         let batch = &mut self.frame;
         let stored: Vec<_> = batch

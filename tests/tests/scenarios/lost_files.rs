@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use e2e::bucket::{Bucket, State};
 use e2e::payload;
+use e2e::program::run;
 use e2e::sdk;
-use e2e::server::{Options, Server, scratch_dir};
+use e2e::server::{Options, Server, esker, scratch_dir};
 use tempfile::TempDir;
 
 const SMALL: &[u8] = b"kept in the index";
@@ -102,8 +103,29 @@ async fn a_damaged_or_shortened_log_is_refused() {
     let shortened = left.refusal(|dir| {
         let file = std::fs::File::options().write(true).open(newest_log(dir)).expect("a log");
         file.set_len(5000).expect("cut");
+        std::fs::remove_file(dir.join("wal/synced")).expect("it is there");
     });
     assert!(shortened.contains("the log is older than the rows"), "{shortened}");
+}
+
+#[tokio::test]
+async fn a_zeroed_last_batch_of_the_log_is_refused_and_recovery_keeps_all_before_it() {
+    let left = Left::by_kill_9().await;
+    let data = left.copy();
+    let path = newest_log(data.path());
+    let mut bytes = std::fs::read(&path).expect("a log");
+    let last_write = bytes.windows(5).position(|window| window == b"large").expect("the log has the key");
+    bytes[last_write..1 << 20].fill(0);
+    std::fs::write(&path, bytes).expect("written");
+    // So the rows can neither show the loss nor make up for it.
+    remove(data.path(), &["kv"]);
+    let recover = |flags: &[&str]| run(esker().args(["recover", "--data-dir"]).arg(data.path()).args(flags));
+    assert!(recover(&[]).stdout.contains("the log is corrupt, truncated or missing"));
+    let refusal = Server::start_on(&data, Options::default()).err().expect("a write is lost");
+    assert!(refusal.contains("the log is damaged: its end is missing"), "{refusal}");
+    recover(&["--accept-data-loss"]).success();
+    let server = Server::start_on(&data, Options::default()).unwrap_or_else(|failure| panic!("{failure}"));
+    assert_eq!(left.seen_by(&server).get("small").await.as_deref(), Some(SMALL));
 }
 
 #[tokio::test]

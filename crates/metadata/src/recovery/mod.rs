@@ -120,7 +120,8 @@ pub fn recover(
     let log_end = log.and_then(|log| log.entries.map(|entries| *entries.end())).or(purged.map(|id| id.index));
     let continues = |applied: Option<LogId>| wal.is_some() && purged <= applied;
     let Copied { applied, gaps, mut recovery } = copy_rows(store, layout, seed, &continues)?;
-    recovery.lacks_log = log_end.is_none() || log_end < applied.map(|id| id.index);
+    recovery.lacks_log =
+        wal.is_some_and(Wal::has_lost_end) || log_end.is_none() || log_end < applied.map(|id| id.index);
     recovery.lost_entries = purged
         .filter(|purged| Some(*purged) > applied)
         .map(|purged| applied.map_or(0, |id| id.index + 1)..=purged.index);

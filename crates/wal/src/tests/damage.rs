@@ -4,7 +4,7 @@ use super::*;
 use proptest::prelude::*;
 
 /// A log of two segments or more, closed.
-fn written() -> (SimDisk, u64) {
+pub(super) fn written() -> (SimDisk, u64) {
     let disk = SimDisk::new();
     let (wal, _) = open(&disk).unwrap();
     let mut index = 0;
@@ -16,7 +16,7 @@ fn written() -> (SimDisk, u64) {
     (disk, index)
 }
 
-fn corruption(result: Result<(Wal, Recovery), WalError>) -> Option<(u64, u64)> {
+pub(super) fn corruption(result: Result<(Wal, Recovery), WalError>) -> Option<(u64, u64)> {
     match result {
         Err(WalError::Corrupt { segment, offset, .. }) => Some((segment, offset)),
         Err(other) => panic!("{other}"),
@@ -74,8 +74,9 @@ fn damage_at_or_after_the_last_synced_position_is_cut() {
     let (wal, _) = open(&disk).unwrap();
     wal.append_synced_blocking(vec![entry(0, 1, 100)]).unwrap();
     wal.append_synced_blocking(vec![entry(0, 2, 100)]).unwrap();
-    // Not shut down: nothing tells that the second batch was synced.
+    // Not shut down, and without the record of its end: nothing tells that the second batch was synced.
     let image = disk.copy();
+    image.remove_file(&synced_file()).unwrap();
     let path = segments(&image)[0].clone();
     let first = crate::frame::FrameHeader::decode(&read_all(&image, &path)[4096..]).unwrap();
     let second = 4096 + first.frame_bytes();
@@ -90,6 +91,7 @@ fn damage_at_or_after_the_last_synced_position_is_cut() {
     // But with a third batch behind it, the second is known to have been synced.
     wal.append_synced_blocking(vec![entry(0, 3, 100)]).unwrap();
     let image = disk.copy();
+    image.remove_file(&synced_file()).unwrap();
     image.flip_bits(&path, second + 60, 1).unwrap();
     assert_eq!(corruption(open(&image)), Some((1, second)));
 }
@@ -102,6 +104,7 @@ fn every_prefix_of_the_last_segment_is_an_exact_prefix_of_the_log_or_refused() {
         wal.append_synced_blocking(vec![entry(0, index, 100), entry(1, index, 50)]).unwrap();
     }
     let image = disk.copy();
+    image.remove_file(&synced_file()).unwrap();
     drop(wal);
     let path = segments(&image)[0].clone();
     let bytes = read_all(&image, &path);
@@ -132,7 +135,7 @@ fn every_prefix_of_the_last_segment_is_an_exact_prefix_of_the_log_or_refused() {
 fn missing_segments_are_noticed_wherever_they_were() {
     let (disk, _) = written();
     let paths = segments(&disk);
-    for (missing, at) in [(0, 2), (1, 3)] {
+    for (missing, at) in [(0, 2), (1, 3), (2, 3)] {
         let copy = disk.copy();
         copy.remove_file(&paths[missing]).unwrap();
         assert_eq!(corruption(open(&copy)), Some((at, 0)), "without segment {}", missing + 1);
@@ -181,29 +184,19 @@ fn an_entry_that_rots_while_the_log_is_open_is_an_error_and_not_an_entry() {
 
 proptest! {
     #[test]
-    fn whatever_happens_to_its_files_a_closed_log_is_whole_or_refused_unless_its_seal_is_hit_too(
+    fn whatever_happens_to_its_files_a_closed_log_is_whole_or_refused(
         damages in prop::collection::vec((0..3_usize, 0..16_384_usize, prop::collection::vec(any::<u8>(), 1..600)), 1..4)
     ) {
         let (disk, last) = written();
         let paths = segments(&disk);
-        // The last segment holds one batch, and the empty frame that tells that the batch was synced.
-        let batch = crate::frame::FrameHeader::decode(&read_all(&disk, &paths[2])[4096..]).unwrap();
-        let seal = 4096 + usize::try_from(batch.frame_bytes()).unwrap();
-        let mut seal_is_hit = false;
         for (file, at, bytes) in &damages {
             let mut whole = read_all(&disk, &paths[*file]);
             let end = (at + bytes.len()).min(whole.len());
             whole[*at..end].copy_from_slice(&bytes[..end - at]);
             overwrite(&disk, &paths[*file], &whole);
-            seal_is_hit |= *file == 2 && *at < seal + 56 && end > seal;
         }
         match open(&disk) {
-            Ok((wal, _)) => {
-                let found = indexes(&wal, 0, 900);
-                let kept = if seal_is_hit { found.len() as u64 } else { last };
-                prop_assert!(kept >= last - 1, "the segments before the last can't lose anything");
-                prop_assert_eq!(found, (1..=kept).collect::<Vec<_>>());
-            }
+            Ok((wal, _)) => prop_assert_eq!(indexes(&wal, 0, 900), (1..=last).collect::<Vec<_>>()),
             Err(error) => {
                 let refused = matches!(error, WalError::Corrupt { .. } | WalError::UnsupportedFormat { .. });
                 prop_assert!(refused, "{error}");

@@ -3,6 +3,7 @@
 mod append;
 mod damage;
 mod format;
+mod lost_end;
 mod model;
 mod power;
 mod space;
@@ -76,6 +77,10 @@ fn files(disk: &SimDisk, extension: &str) -> Vec<PathBuf> {
     let entries = disk.list(Path::new(DIR)).unwrap();
     let paths = entries.into_iter().map(|entry| Path::new(DIR).join(entry.name));
     paths.filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
+}
+
+fn synced_file() -> PathBuf {
+    Path::new(DIR).join(crate::synced::FILE)
 }
 
 fn read_all(disk: &SimDisk, path: &Path) -> Vec<u8> {

@@ -128,6 +128,7 @@ fn remains_of_a_lost_batch_never_come_back() {
     let (wal, _) = open(&disk).unwrap();
     wal.append_synced_blocking(vec![entry(0, 1, 100)]).unwrap();
     let path = segments(&disk)[0].clone();
+    let synced_after_first = read_all(&disk, &synced_file());
     let end_of_first = end_of_log(&read_all(&disk, &path));
     wal.append_synced_blocking(vec![entry(0, 2, 100)]).unwrap();
     let mut bytes = read_all(&disk, &path);
@@ -148,6 +149,7 @@ fn remains_of_a_lost_batch_never_come_back() {
     bytes[end_of_second + 56..end_of_second + 56 + payload.len()].copy_from_slice(&payload);
     bytes[end_of_first] ^= 0xff;
     overwrite(&disk, &path, &bytes);
+    overwrite(&disk, &synced_file(), &synced_after_first);
     let (wal, recovery) = open(&disk).unwrap();
     assert_eq!(recovery.cut.map(|cut| cut.offset), Some(end_of_first as u64));
     assert_eq!(recovery.groups[&0].entries, Some(1..=1));

@@ -79,6 +79,7 @@ fn old_segments_stay_until_the_head_that_repeats_their_votes_is_on_disk() {
         recovered.stream,
         recovered.pool,
         recovered.active,
+        recovered.synced,
         recovered.next_frame,
     );
     let before = segments(&disk);
@@ -203,7 +204,8 @@ fn a_real_disk_takes_rotation_purging_recycling_and_reopening() {
         assert_eq!(indexes(&next, 0, 900), (last - 9..=last).collect::<Vec<_>>());
         wal = next;
     }
-    let files = disk.list(directory.path()).unwrap();
+    let mut files = disk.list(directory.path()).unwrap();
+    files.retain(|file| file.name != crate::synced::FILE);
     assert!(files.len() <= 4, "180 entries went through {} files", files.len());
 }
 

@@ -13,9 +13,10 @@ pub(super) const FENCES: &str = "`fences`";
 pub(super) const KNOWN_NODES: &str = "`known-nodes`";
 
 /// Each kind with the paths of its files; `#` stands for a number, and `disk/` for a data disk. The first match counts.
-const KINDS: [(&str, &[&str]); 24] = [
+const KINDS: [(&str, &[&str]); 25] = [
     ("log", &["wal/#.wal"]),
     ("spare file of the log", &["wal/#.spare"]),
+    ("`wal/synced`", &["wal/synced"]),
     ("index journal", &["kv/#.jnl"]),
     ("table of the engine's catalog", &["kv/keyspaces/0/tables/#"]),
     ("index table", &["kv/keyspaces/#/tables/#"]),

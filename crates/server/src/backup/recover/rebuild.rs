@@ -227,7 +227,7 @@ fn buckets_in_directory(seed: &Seed) -> io::Result<BTreeMap<BucketId, (BucketNam
     Ok(entries.map(|(name, entry)| (entry.id, (name, entry))).collect())
 }
 
-/// The node's log; none if it is corrupt or gone.
+/// The node's log; none if it is gone, or corrupt before its end.
 fn old_log(world: &World, dir: &DataDir) -> Result<Option<Wal>, BackupError> {
     // The empty log that a node of a cluster put in the place of a corrupt one says nothing.
     let is_replaced = crate::damaged_log::is_lost(&*world.disk, dir)?;
@@ -236,7 +236,11 @@ fn old_log(world: &World, dir: &DataDir) -> Result<Option<Wal>, BackupError> {
     }
     match open_stores::open_log(world, dir, &dir.wal()) {
         Ok((wal, _)) => Ok(Some(wal)),
-        Err(WalError::Corrupt { .. } | WalError::UnsupportedFormat { .. }) => Ok(None),
+        Err(WalError::Corrupt { .. }) => {
+            let remains = Wal::open_remains(&*world.disk, &dir.wal(), &open_stores::log_options(dir));
+            Ok(remains.map_err(StartError::from)?)
+        }
+        Err(WalError::UnsupportedFormat { .. }) => Ok(None),
         Err(error) => Err(StartError::from(error).into()),
     }
 }
