@@ -11,6 +11,7 @@ pub mod change;
 pub mod codec;
 pub mod command;
 mod delivery;
+mod erase;
 mod feed;
 pub mod hash;
 pub mod invariants;

@@ -9,7 +9,7 @@ use esker_client::api::snapshots::{self as api, ObjectState};
 use esker_client::api::{Held, Time};
 use esker_index::command::{ChangeSnapshots, SnapshotChange};
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{CountExclusive, ListSnapshots, ShownObject, Snapshots};
+use esker_index::query::{CountExclusive, ListSnapshots, PlanErase, ShownObject, Snapshots};
 use esker_index::records::{ForkRecord, Schedule, SnapshotRecord};
 use esker_objects::metadata::ProposeError;
 use esker_objects::observer::audited;
@@ -178,13 +178,22 @@ impl Call<'_> {
         audited(|notes| notes.key = Some(key.clone()));
         let (code, mut pending) = (self.mfa_code().await?, true);
         for _ in 0..ERASE_STEPS_MAX {
-            let done = self.change(SnapshotChange::Erase(key.clone()), code).await.map_err(s3_error)?;
+            let done = self.change(self.erase_step(key).await?, code).await.map_err(s3_error)?;
             pending = done == Done::Step(Step::More);
             if !pending {
                 break;
             }
         }
         Ok(api::Snapshots { pending, forks: self.list(None).await?.forks, ..api::Snapshots::default() })
+    }
+
+    async fn erase_step(&self, key: &ObjectKey) -> Result<SnapshotChange, S3Error> {
+        let (metadata, Route { bucket, group }) = (&self.cx.core.metadata, self.route);
+        if metadata.level(group) < FormatLevel::Six {
+            return Ok(SnapshotChange::Erase(key.clone()));
+        }
+        let plan = metadata.ask(group, PlanErase { bucket, key: key.clone() }).await?;
+        Ok(SnapshotChange::ErasePlanned(key.clone(), plan.ok_or(ErrorCode::NoSuchBucket)?))
     }
 
     async fn schedule(

@@ -5,16 +5,16 @@
 
 use super::{Applied, Context, account_quota, data, or_refuse, refuse, snapshots};
 use crate::command::{ReleaseKept, Target};
+use crate::erase::ErasePlan;
 use crate::keys;
 use crate::mirrors::{self, Hold};
 use crate::outcome::{Done, Refusal, Step};
-use crate::past::{self, Version};
-use crate::records::{BucketPhase, BucketRecord, KeptRecord, MirrorRecord, Record as _};
+use crate::records::{BucketPhase, BucketRecord, KeptRecord, MirrorRecord};
 use crate::rows::{Rows, RowsError};
-use crate::snapshots::{Queued, Showing, all, queued_after};
-use crate::store::{Placed, foreign_acl_of, tags_of};
+use crate::snapshots::{Queued, Showing, all, pins_from, queued_after};
+use crate::store::{Placed, foreign_acl_of, load, tags_of};
 use esker_types::{BucketId, ObjectKey, Sequence};
-use std::ops::ControlFlow;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Keeps a version that the bucket's last sequence removes. Call it while its tags and ACL are still there, and save the bucket.
 pub(super) fn keep<R: Rows + ?Sized>(
@@ -158,22 +158,34 @@ pub(super) fn erase<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     (id, mut bucket): (BucketId, BucketRecord),
     key: &ObjectKey,
+    plan: &ErasePlan,
 ) -> Applied {
     or_refuse!(snapshots::check_mfa(context, &bucket));
-    let key = key.as_bytes();
+    let (key, planned): (_, BTreeMap<_, _>) = (key.as_bytes(), plan.shown.iter().copied().collect());
+    let mut shown = BTreeSet::new();
+    for at in pins_from(context.rows, id, Sequence(0), usize::MAX)? {
+        // A snapshot was taken since, so the caller must plan again.
+        let Some(made) = planned.get(&at) else { return Ok(Ok(Done::Step(Step::More))) };
+        shown.extend(*made);
+    }
+    let kept = |made| load::<KeptRecord, _>(&*context.rows, &keys::kept(id, key, made));
     for (_, snapshot) in all(context.rows, id)?.iter().filter(|(_, it)| it.is_locked(context.time())) {
-        let shown = past::pinned_state(context.rows, id, key, snapshot.sequence)?;
-        if matches!(shown, Some((_, Version::Kept(kept))) if kept.has_object()) {
+        if let Some(Some(made)) = planned.get(&snapshot.sequence)
+            && kept(*made)?.is_some_and(|kept| kept.has_object())
+        {
             refuse!(Refusal::SnapshotLocked);
         }
     }
-    let (hold, found) = (Hold::of(context.rows, (id, &bucket))?, erasable(context, (id, &bucket), key)?);
+    let (hold, mut found) = (Hold::of(context.rows, (id, &bucket))?, Vec::new());
+    for &made in &plan.versions {
+        found.extend(kept(made)?.map(|kept| Queued { key: key.to_vec(), made, kept }));
+    }
     if found.iter().any(|queued| hold.is_unread(&queued.kept)) {
         refuse!(Refusal::KeptForMirror);
     }
-    let (mut showing, mut changed) = (Showing::default(), 0);
+    let mut changed = 0;
     for queued in &found {
-        if hold.keeping.is_none() && !showing.any(context.rows, id, queued)? {
+        if hold.keeping.is_none() && !shown.contains(&queued.made) {
             delete(context, (id, &mut bucket), queued)?;
         } else if queued.kept.has_object() {
             release_data(context, &mut bucket, &queued.kept)?;
@@ -188,25 +200,9 @@ pub(super) fn erase<R: Rows + ?Sized>(
     }
     bucket.snapshots.reset_if_empty();
     context.save_bucket(id, &bucket);
-    Ok(Ok(Done::Step(if changed == ReleaseKept::VERSIONS_MAX { Step::More } else { Step::Finished })))
-}
-
-/// Enough of a key's kept versions for one step of erasing.
-fn erasable<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    (id, bucket): (BucketId, &BucketRecord),
-    key: &[u8],
-) -> Result<Vec<Queued>, RowsError> {
-    // At most one row for each pin stays, so every command gets past these. For mirrors any number may stay.
-    let most = usize::from(bucket.snapshots.pins) + ReleaseKept::VERSIONS_MAX;
-    let (start, mut found) = (keys::key_kept(id, key), Vec::new());
-    context.rows.scan(&start, &keys::prefix_end(&start), &mut |row, value| {
-        match keys::split_version(row).zip(KeptRecord::decode(value.clone()).ok()) {
-            Some((_, kept)) if bucket.mirror.keeps_removed && !kept.has_object() => {}
-            Some(((key, made), kept)) => found.push(Ok(Queued { key, made, kept })),
-            None => found.push(Err(RowsError::corrupt(row, "malformed kept version"))),
-        }
-        if found.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-    })?;
-    found.into_iter().collect()
+    Ok(Ok(Done::Step(if plan.has_more || changed == ReleaseKept::VERSIONS_MAX {
+        Step::More
+    } else {
+        Step::Finished
+    })))
 }

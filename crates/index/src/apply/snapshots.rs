@@ -2,6 +2,7 @@
 
 use super::{Applied, Context, MfaCode, done, forks, kept, or_refuse, refuse};
 use crate::command::{ChangeSnapshots, SnapshotChange};
+use crate::erase::ErasePlan;
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{BucketRecord, Schedule, ScheduleRecord, SnapshotRecord};
@@ -32,7 +33,11 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
         }
         SnapshotChange::Lock { name, seconds } => lock(context, id, *name, after(now, *seconds)),
         SnapshotChange::Drop(name) => drop_named(context, bucket, *name),
-        SnapshotChange::Erase(key) => kept::erase(context, bucket, key),
+        SnapshotChange::Erase(key) => {
+            let plan = ErasePlan::make(context.rows, (id, &bucket.1), key.as_bytes())?;
+            kept::erase(context, bucket, key, &plan)
+        }
+        SnapshotChange::ErasePlanned(key, plan) => kept::erase(context, bucket, key, plan),
         SnapshotChange::Schedule { name, schedule, may_drop, author } => {
             let record = schedule.map(|schedule| ScheduleRecord {
                 schedule,

@@ -4,6 +4,8 @@ use super::CommandBody;
 use super::family::{Payload, family};
 use crate::apply::{Applied, Context, kept, snapshots};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::erase::ErasePlan;
+use crate::query::Wire;
 use crate::records::undo::{read_sequence, write_sequence, write_text};
 use crate::records::{Schedule, read_snapshot_name};
 use crate::rows::Rows;
@@ -50,6 +52,8 @@ pub enum SnapshotChange {
     Drop(SnapshotName),
     /// One step of giving up the data of a key's kept versions. `SnapshotLocked` if a locked snapshot shows any of them.
     Erase(ObjectKey),
+    /// The same with a plan from [`PlanErase`](crate::query::PlanErase), which bounds its work. From level 6 on.
+    ErasePlanned(ObjectKey, ErasePlan),
     /// Sets or removes a schedule. Its snapshots stay.
     Schedule {
         /// Its name.
@@ -100,6 +104,10 @@ impl Payload for ChangeSnapshots {
                 w.u8(5).text(schedule.as_str()).time(*slot).text(name.as_str())
             }
             SnapshotChange::Expire => w.u8(6),
+            SnapshotChange::ErasePlanned(key, plan) => {
+                plan.write_to(w.u8(7).text(key.as_str()));
+                w
+            }
         };
     }
 
@@ -128,6 +136,7 @@ impl Payload for ChangeSnapshots {
                 name: read_snapshot_name(r)?,
             },
             6 => SnapshotChange::Expire,
+            7 => SnapshotChange::ErasePlanned(Wire::read_from(r)?, Wire::read_from(r)?),
             _ => return Err(r.malformed()),
         };
         Ok(ChangeSnapshots { bucket, change })
@@ -138,7 +147,11 @@ impl Payload for ChangeSnapshots {
     }
 
     fn level(&self) -> FormatLevel {
-        FormatLevel::Five
+        if matches!(self.change, SnapshotChange::ErasePlanned(..)) {
+            FormatLevel::Six
+        } else {
+            FormatLevel::Five
+        }
     }
 }
 

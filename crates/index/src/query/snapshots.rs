@@ -3,6 +3,7 @@
 use super::scan::{bucket_of, decode, key_of};
 use super::wire::{wire, wire_records};
 use super::{QuerySpec, VersionEntry};
+pub use crate::erase::ErasePlan;
 use crate::keys::{self, RowKind};
 use crate::past::{self, Version};
 use crate::records::{
@@ -104,6 +105,28 @@ impl QuerySpec for ListSnapshots {
             forks,
             own_fork: load(rows, &keys::fork(self.bucket))?,
         }))
+    }
+}
+
+/// The plan for the next step of erasing a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlanErase {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The key.
+    pub key: ObjectKey,
+}
+wire! { PlanErase { bucket, key } }
+wire! { ErasePlan { shown, versions, has_more } }
+
+impl QuerySpec for PlanErase {
+    const NUMBER: u8 = 189;
+    const LEVEL: FormatLevel = FormatLevel::Six;
+    type Answer = Option<ErasePlan>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Some(bucket) = open_bucket(rows, self.bucket)? else { return Ok(None) };
+        ErasePlan::make(rows, (self.bucket, &bucket), self.key.as_bytes()).map(Some)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Snapshots, their locks and schedules (snapshots 1 to 11).
 
+mod erase;
 mod forks;
 mod formats;
 mod model;
