@@ -298,6 +298,13 @@ groups:
         annotations:
           summary: "Mirrors of {{ $labels.job }} are {{ $labels.state }}: {{ $value }}"
           description: "They take no changes of their sources. `esker mirror status` shows the errors. Continue a paused one with `esker job resume mirror:BUCKET`. After 7 days its source gives up on it."
+      - alert: EskerTwoPrimaries
+        expr: sum by (job) (esker_mirror_buckets{state="split"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Buckets of {{ $labels.job }} may have a second primary: {{ $value }}"
+          description: "A mirror was promoted by force, and its old source may take writes too. `esker mirror status` names the bucket. Send all clients to one side, then run `esker mirror dismiss BUCKET`."
       - alert: EskerMirrorLagging
         expr: max by (job) (esker_mirror_lag_seconds) > 30
         for: 30m

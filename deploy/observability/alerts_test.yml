@@ -910,6 +910,21 @@ tests:
             exp_annotations:
               summary: "Mirrors of esker are failing: 1"
               description: "They take no changes of their sources. `esker mirror status` shows the errors. Continue a paused one with `esker job resume mirror:BUCKET`. After 7 days its source gives up on it."
+  - name: "EskerTwoPrimaries: a forced promotion, whose warning is then dismissed"
+    interval: 1m
+    input_series:
+      - {series: 'esker_mirror_buckets{job="esker", instance="a:9001", state="split"}', values: "0x9 1x19 0x10"}
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: EskerTwoPrimaries
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "Buckets of esker may have a second primary: 1"
+              description: "A mirror was promoted by force, and its old source may take writes too. `esker mirror status` names the bucket. Send all clients to one side, then run `esker mirror dismiss BUCKET`."
+      - eval_time: 35m
+        alertname: EskerTwoPrimaries
+        exp_alerts: []
   - name: "EskerMirrorLagging: an idle mirror, which then stays behind"
     interval: 1m
     input_series:

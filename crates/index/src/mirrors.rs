@@ -14,11 +14,9 @@ pub(crate) fn record<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result
     Ok(load(rows, &keys::mirror(bucket))?.unwrap_or_default())
 }
 
-/// All buckets of the group that follow a source.
-pub(crate) fn following<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(BucketId, MirrorRecord)>, RowsError> {
-    let mut all = records_under(rows, RowKind::Mirror.tag(), |row| RowKind::Mirror.bucket_of(row))?;
-    all.retain(|(_, record): &(_, MirrorRecord)| record.link.is_some());
-    Ok(all)
+/// All mirror rows of the group.
+pub(crate) fn all<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(BucketId, MirrorRecord)>, RowsError> {
+    records_under(rows, RowKind::Mirror.tag(), |row| RowKind::Mirror.bucket_of(row))
 }
 
 /// None unless the bucket is a mirror.

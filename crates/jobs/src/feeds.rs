@@ -19,7 +19,7 @@ use esker_index::query::{
 use esker_index::records::{MirrorStage, ReaderRecord, ReaderState};
 use esker_rpc::Proposer;
 use esker_types::{BucketId, FormatLevel, GroupId, Timestamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -45,6 +45,8 @@ struct Survey {
     /// How many mirrors are in each state.
     mirrors: BTreeMap<String, u32>,
     mirror_lag_seconds: u64,
+    /// The buckets that may have a second primary.
+    split: BTreeSet<BucketId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,6 +165,13 @@ impl Feeds {
         now: Timestamp,
     ) {
         let mut survey = Survey::default();
+        for mirror in mirrors.iter().filter(|mirror| mirror.record.warnings.is_split()) {
+            *survey.mirrors.entry("split".to_owned()).or_default() += 1;
+            survey.split.insert(mirror.bucket);
+            if !self.survey.split.contains(&mirror.bucket) {
+                mirrors::warnings(mirror).iter().for_each(|warning| tracing::warn!("{}", warning.message));
+            }
+        }
         for mirror in mirrors {
             *survey.mirrors.entry(mirrors::state(mirror).to_string()).or_default() += 1;
             if mirror.record.link.as_ref().is_some_and(|link| link.stage == MirrorStage::Open) {
@@ -208,7 +217,7 @@ impl Feeds {
         }
         let difference = survey.delivery_lag_seconds as f64 - self.survey.delivery_lag_seconds as f64;
         metrics::gauge!(DELIVERY_LAG_SECONDS).increment(difference);
-        for state in ["filling", "following", "failing", "paused"] {
+        for state in ["filling", "following", "failing", "paused", "split"] {
             let count = |survey: &Survey| f64::from(survey.mirrors.get(state).copied().unwrap_or(0));
             metrics::gauge!(MIRRORS, "state" => state).increment(count(&survey) - count(&self.survey));
         }

@@ -10,7 +10,8 @@ const BY_DELIVERY_STATE: &[Label] = &[label_of("state", &["active", "failing", "
 const BY_TARGET_KIND: &[Label] =
     &[label_of("kind", &["webhook", "nats", "amqp", "kafka", "s3", "queue", "missing"])];
 const BY_SCHEDULE_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
-const BY_MIRROR_STATE: &[Label] = &[label_of("state", &["filling", "following", "failing", "paused"])];
+const BY_MIRROR_STATE: &[Label] =
+    &[label_of("state", &["filling", "following", "failing", "paused", "split"])];
 const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
 pub(crate) const RUNNING: &str = "esker_jobs_running";

@@ -59,6 +59,7 @@ pub(crate) const OF_DELIVERIES: &[&str] = &[
     "EskerReplicationIncomplete",
     "EskerMirrorStopped",
     "EskerMirrorLagging",
+    "EskerTwoPrimaries",
 ];
 
 /// What Esker itself prevents, so that no test can cause it.

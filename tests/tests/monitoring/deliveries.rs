@@ -58,6 +58,8 @@ async fn a_webhook_that_is_down_and_then_misses_events_is_reported() {
     watched.await_alert("EskerReplicationIncomplete");
     assert_eq!(watched.await_alert("EskerMirrorStopped")["state"], "paused");
     watched.await_alert("EskerMirrorLagging");
+    esker_aws(node, &["mirror", "promote", "mirror", "--force", "--yes"]).success();
+    watched.await_alert("EskerTwoPrimaries");
 }
 
 /// It comes first, so that its lag grows while the other alerts are awaited.

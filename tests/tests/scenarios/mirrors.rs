@@ -39,6 +39,18 @@ fn await_unread(source: &Server, bucket: &str, changes: u64) {
     moved.unwrap_or_else(|why| panic!("{why}"));
 }
 
+/// Waits until both status commands show a warning with this text.
+#[track_caller]
+fn await_warning(server: &Server, part: &str) {
+    let shown = eventually(part, Duration::from_secs(60), || {
+        let text = esker_aws(server, &["mirror", "status"]).success();
+        if text.contains(part) { Ok(()) } else { Err(text) }
+    });
+    shown.unwrap_or_else(|why| panic!("{why}"));
+    let status = esker_aws(server, &["admin", "status"]).success();
+    assert!(status.contains(part), "{status}");
+}
+
 fn add(mirror: &Server, source: &Server, bucket: &str) {
     add_store(mirror, "main", &source.endpoint());
     esker_aws(mirror, &["mirror", "add", &format!("main/{bucket}")]).success();
@@ -155,6 +167,68 @@ async fn repeating_a_promotion_succeeds_only_where_the_source_has_handed_over() 
     assert!(esker_aws_beside(&namesake, &source, &promote).failure().contains("may still take writes"));
 }
 
+// changes 25
+#[tokio::test(flavor = "multi_thread")]
+async fn both_sides_warn_after_a_forced_promotion_until_it_is_dismissed_or_the_source_is_deleted() {
+    let (mut source, mirror) = (Server::start(), Server::start());
+    let name = Bucket::create(&source, State::Enabled).await.name;
+    add(&mirror, &source, &name);
+    await_mirror(&mirror, &name, |it| it["open"] == true);
+    source.kill9();
+    esker_aws(&mirror, &["mirror", "promote", &name, "--force", "--yes"]).success();
+    await_warning(&mirror, "may still take writes (the last check failed");
+
+    // As if the site had come back without its disk.
+    let empty = Server::start();
+    let retarget = |endpoint: &str| {
+        esker_aws(&mirror, &["target", "remove", "main", "--yes"]).success();
+        add_store(&mirror, "main", endpoint);
+    };
+    retarget(&empty.endpoint());
+    await_warning(&mirror, "bucket does not exist");
+
+    source.restart();
+    retarget(&source.endpoint());
+    send(&source, Request::new("PUT", &format!("/{name}/key")).body("x")).expect_status(200);
+    await_warning(&mirror, &format!("main/{name} has at least 1 change that {name} lacks"));
+    await_warning(&source, "takes writes of its own; it lacks at least 1 change");
+    await_metric(&mirror, "esker_mirror_buckets{state=\"split\"}", 1);
+    esker_aws(&source, &["mirror", "dismiss", &name]).success();
+    assert_eq!(esker_aws(&source, &["mirror", "status"]).success(), "no mirrors\n");
+
+    esker_aws(&source, &["bucket", "remove", &name, "--with-all-versions", "--yes"]).success();
+    await_mirror(&mirror, &name, |it| it["warnings"].is_null());
+    let log = mirror.logs();
+    assert!(log.contains("was promoted by force") && log.contains("has later changes"), "{log}");
+}
+
+// changes 24
+#[tokio::test(flavor = "multi_thread")]
+async fn each_new_deny_of_the_source_is_announced_and_a_promotion_names_them() {
+    let server = Server::start();
+    let name = Bucket::create(&server, State::Enabled).await.name;
+    add_store(&server, "main", &server.endpoint());
+    esker_aws(&server, &["mirror", "add", &format!("main/{name}"), "copy"]).success();
+    await_mirror(&server, "copy", |it| it["open"] == true);
+    for (keys, is_new) in [(&["legal"][..], true), (&["legal", "payroll"], true), (&["payroll"], false)] {
+        let deny = |key: &&str| {
+            let resource = format!("arn:aws:s3:::{name}/{key}");
+            json!({ "Sid": key, "Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": resource })
+        };
+        let policy =
+            json!({ "Version": "2012-10-17", "Statement": keys.iter().map(deny).collect::<Vec<_>>() })
+                .to_string();
+        send(&server, Request::new("PUT", &format!("/{name}?policy")).body(policy.clone()))
+            .expect_status(204);
+        let shown = await_mirror(&server, "copy", |it| it["sourceSettings"][0]["text"] == policy);
+        assert_eq!(shown["warnings"][0]["kind"] == "source-denies", is_new, "{shown}");
+        esker_aws(&server, &["mirror", "dismiss", "copy"]).success();
+    }
+    for command in [&["mirror", "promote", "copy", "--force", "--yes"][..], &["mirror", "status", "copy"]] {
+        assert!(esker_aws(&server, command).success().contains("Deny statement payroll"), "{command:?}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mirror_stops_while_its_target_is_removed() {
     let server = Server::start();
@@ -238,6 +312,7 @@ pub(crate) fn commands(terminal: &Terminal) {
         ("mirror set copy --rate 1MiB", "/rate", json!(1 << 20)),
         ("mirror verify copy", "/state", json!("done")),
         ("mirror promote copy --force --yes", "/state", json!("promoted")),
+        ("mirror dismiss copy", "/dismissed/0/kind", json!("former-source")),
     ]);
     send(&terminal.server, Request::new("PUT", "/origin/left").body("x")).expect_status(200);
     // It can't fill, since the object is encrypted and the target has no TLS.

@@ -5,7 +5,9 @@ use crate::format::counted;
 use esker_client::Client;
 use esker_client::api::jobs::{DELIVERY, Job, JobStatus, LIFECYCLE, REPLICATION};
 use esker_client::api::mirrors::MIRROR;
+use esker_s3::printable::printable;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// The status matters most when the cluster is in trouble, so it does not wait long for the jobs.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -16,10 +18,18 @@ const NAMED_MAX: usize = 3;
 
 /// Warns about the deliveries that the caller may see. Says nothing if the server does not list jobs.
 pub(super) async fn warnings(client: &Client) -> Vec<String> {
-    match tokio::time::timeout(TIMEOUT, client.jobs(None, false, None)).await {
-        Ok(Ok(page)) => warnings_of(&page.jobs),
-        _ => Vec::new(),
+    let (mirrors, jobs) =
+        tokio::join!(timeout(TIMEOUT, client.mirrors()), timeout(TIMEOUT, client.jobs(None, false, None)));
+    let standing = mirrors.ok().and_then(Result::ok).unwrap_or_default().warnings;
+    let mut warnings: Vec<_> =
+        standing.iter().take(NAMED_MAX).map(|it| printable(&it.message).into_owned()).collect();
+    if standing.len() > NAMED_MAX {
+        warnings.push(format!("esker mirror status shows all {} warnings about mirrors", standing.len()));
     }
+    if let Ok(Ok(page)) = jobs {
+        warnings.extend(warnings_of(&page.jobs));
+    }
+    warnings
 }
 
 fn warnings_of(jobs: &[Job]) -> Vec<String> {

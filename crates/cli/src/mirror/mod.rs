@@ -13,10 +13,8 @@ use crate::{Error, job};
 use clap::{Args, Subcommand};
 use esker_client::Client;
 use esker_client::api::mirrors::{Keep, Mirror, MirrorList, MirrorOptions, VERIFY};
-use esker_s3::printable::printable;
 use esker_types::units::parse_bytes;
 use serde_json::json;
-use std::fmt::Write as _;
 
 pub(crate) const HELP: &str = "\
 A mirror is always its source as of one change: the same versions, ids, dates, locks and past. Run these on the second cluster.
@@ -87,6 +85,12 @@ pub(crate) enum MirrorCommand {
         #[arg(value_parser = whole_bucket)]
         new: String,
     },
+    /// Ends a bucket's warnings about a forced promotion, and about its source's Deny statements
+    Dismiss {
+        /// The bucket that the warning names
+        #[arg(value_parser = whole_bucket)]
+        bucket: String,
+    },
     /// Deletes a mirror that is still filling
     Discard {
         /// The mirror
@@ -141,7 +145,10 @@ pub(crate) async fn run(cx: &Context, command: MirrorCommand) -> Result<Report, 
         }
         MirrorCommand::Status { bucket: None } => {
             let listed = client.mirrors().await?;
-            Ok(Report::new(status::all(&listed.mirrors), &listed))
+            Ok(Report::new(
+                status::all(&listed.mirrors) + &status::warnings("warning", &listed.warnings),
+                &listed,
+            ))
         }
         MirrorCommand::Status { bucket: Some(bucket) } => {
             let mirror = client.mirror(&bucket).await?;
@@ -151,6 +158,12 @@ pub(crate) async fn run(cx: &Context, command: MirrorCommand) -> Result<Report, 
         MirrorCommand::Verify { bucket, data, detach } => verify(client, &bucket, data, detach).await,
         MirrorCommand::Promote(given) => promote::run(client, given).await,
         MirrorCommand::Diff { old, new } => diff::run(cx, &old, &new).await,
+        MirrorCommand::Dismiss { bucket } => {
+            let reply = client.dismiss_mirror_warnings(&bucket).await?;
+            let text =
+                format!("{}{bucket} has no warnings\n", status::warnings("dismissed", &reply.dismissed));
+            Ok(Report::new(text, &reply))
+        }
         MirrorCommand::Discard { bucket, yes } => {
             let mirror = client.mirror(&bucket).await?;
             if !yes && !mirror.open {
@@ -165,21 +178,13 @@ pub(crate) async fn run(cx: &Context, command: MirrorCommand) -> Result<Report, 
 
 const FILLING: &str = "a mirror can be read once it is filled; see esker mirror status\n";
 
-/// Names the source's Deny statements, which nobody should believe to protect the mirror too (changes 24).
 fn added_lines(mirror: &Mirror) -> String {
-    let mut text = format!("{} mirrors {}\n", mirror.bucket, mirror.source.as_deref().unwrap_or_default());
-    let policy = mirror.source_settings.iter().find(|setting| setting.name == "policy");
-    let policy: serde_json::Value =
-        policy.and_then(|it| serde_json::from_str(&it.text).ok()).unwrap_or_default();
-    let statements =
-        policy["Statement"].as_array().map_or(std::slice::from_ref(&policy["Statement"]), Vec::as_slice);
-    for (number, statement) in (1..).zip(statements).filter(|(_, statement)| statement["Effect"] == "Deny") {
-        let name = statement["Sid"]
-            .as_str()
-            .map_or_else(|| format!("number {number}"), |id| printable(id).into_owned());
-        let _ = writeln!(text, "  the Deny statement {name} of the source's policy does not apply here");
-    }
-    text
+    format!(
+        "{} mirrors {}\n{}",
+        mirror.bucket,
+        mirror.source.as_deref().unwrap_or_default(),
+        status::denies(mirror)
+    )
 }
 
 async fn add_all(client: &Client, target: &str, options: MirrorOptions) -> Result<Report, Error> {

@@ -1,5 +1,6 @@
 //! `esker mirror promote`: a planned handover between both clusters, or opening a mirror whose source is gone (changes 25).
 
+use super::status::denies;
 use crate::Error;
 use crate::format::{counted, span};
 use crate::location::whole_bucket;
@@ -62,8 +63,9 @@ pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error
             if !given.yes {
                 confirm(
                     &format!(
-                        "{bucket} has {}. Later changes of {source} will not arrive.\n",
-                        how_far(&before)
+                        "{bucket} has {}. Later changes of {source} will not arrive.\n{}",
+                        how_far(&before),
+                        denies(&before)
                     ),
                     "Promote it?",
                 )?;
@@ -85,6 +87,7 @@ pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error
         };
         let _ = writeln!(text, "the source's {}: {fate}", setting.name);
     }
+    text.push_str(&denies(&promoted));
     if !promoted.source_settings.is_empty() {
         let _ = writeln!(text, "esker mirror status {bucket} --json shows these settings");
     }
@@ -152,8 +155,9 @@ async fn hand_over(
         await_backlog(client, mirror).await?;
         if !given.yes {
             let plan = format!(
-                "{of} at {} stops taking writes, and becomes a mirror of {bucket}.\n",
-                other.endpoint()
+                "{of} at {} stops taking writes, and becomes a mirror of {bucket}.\n{}",
+                other.endpoint(),
+                denies(mirror)
             );
             confirm(&plan, "Promote it?")?;
         }

@@ -2,7 +2,7 @@
 
 use crate::format::{align_right, bytes, counted, span, table};
 use crate::snapshots::period;
-use esker_client::api::mirrors::{Keep, Mirror, MirrorState};
+use esker_client::api::mirrors::{Keep, Mirror, MirrorState, MirrorWarning, deny_statements};
 use esker_s3::printable::printable;
 use std::fmt::Write as _;
 
@@ -66,5 +66,22 @@ pub(super) fn one(mirror: &Mirror) -> String {
             let _ = writeln!(text, "  {name:<10} {}", printable(&value));
         }
     }
+    text + &denies(mirror) + &warnings("warning", &mirror.warnings)
+}
+
+/// Names the source's Deny statements, which nobody should believe to protect the mirror too (changes 24).
+pub(super) fn denies(mirror: &Mirror) -> String {
+    let mut text = String::new();
+    for (name, _) in deny_statements(&mirror.source_settings) {
+        let _ = writeln!(
+            text,
+            "  the Deny statement {} of the source's policy does not apply here",
+            printable(&name)
+        );
+    }
     text
+}
+
+pub(super) fn warnings(label: &str, warnings: &[MirrorWarning]) -> String {
+    warnings.iter().map(|warning| format!("{label}: {}\n", printable(&warning.message))).collect()
 }

@@ -4,6 +4,7 @@ use super::Held;
 use crate::{Client, Error, Method, Request};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::fmt;
 use std::time::Duration;
 
@@ -53,6 +54,27 @@ pub struct Mirror {
     /// The source's settings, which have no effect here. Only replies about one mirror have them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub source_settings: Vec<SourceSetting>,
+    /// Its standing warnings.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<MirrorWarning>,
+}
+
+/// A warning that stands until its cause is gone, or an operator dismisses it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MirrorWarning {
+    /// The bucket of this cluster.
+    pub bucket: String,
+    /// `former-source`, `promoted-mirror` or `source-denies`.
+    pub kind: String,
+    /// The cause and the remedy.
+    pub message: String,
+}
+
+/// The reply to `dismiss`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Dismissed {
+    /// The warnings that have ended.
+    pub dismissed: Vec<MirrorWarning>,
 }
 
 /// The state of a mirror.
@@ -119,11 +141,29 @@ pub struct SourceSetting {
     pub text: String,
 }
 
+/// The Deny statements of the policy among a source's settings, each with its `Sid` or else its number.
+pub fn deny_statements(settings: &[SourceSetting]) -> Vec<(String, Value)> {
+    let policy = settings.iter().find(|setting| setting.name == "policy");
+    let policy: Value = policy.and_then(|it| serde_json::from_str(&it.text).ok()).unwrap_or_default();
+    let statements =
+        policy["Statement"].as_array().map_or(std::slice::from_ref(&policy["Statement"]), Vec::as_slice);
+    let named = |(number, statement): (u32, &Value)| {
+        (
+            statement["Sid"].as_str().map_or_else(|| format!("number {number}"), str::to_owned),
+            statement.clone(),
+        )
+    };
+    (1..).zip(statements).filter(|(_, statement)| statement["Effect"] == "Deny").map(named).collect()
+}
+
 /// The reply to `list`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct MirrorList {
     /// The buckets that follow a source, by name.
     pub mirrors: Vec<Mirror>,
+    /// The warnings of all buckets, also of those that follow no source. Those about two primaries come first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<MirrorWarning>,
 }
 
 /// The reply to `sources`.
@@ -202,6 +242,11 @@ impl Client {
     pub async fn promote(&self, bucket: &str, force: bool, with_settings: bool) -> Result<Mirror, Error> {
         let request = change("promote", bucket).query("force", force).query("with-settings", with_settings);
         self.mirror_call(request.repeatable()).await
+    }
+
+    /// Ends a bucket's warnings.
+    pub async fn dismiss_mirror_warnings(&self, bucket: &str) -> Result<Dismissed, Error> {
+        self.mirror_call(change("dismiss", bucket)).await
     }
 
     /// Deletes a mirror that is still filling. Returns what it was.

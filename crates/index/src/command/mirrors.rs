@@ -9,7 +9,7 @@ use crate::apply::{Applied, Context};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::undo::write_number;
 use crate::records::{
-    CopiedItem, CopyNext, InitialSettings, MirrorSource, MirroredChange, Position, SourceState,
+    CopiedItem, CopyNext, InitialSettings, MirrorSource, MirroredChange, Position, SourceCheck, SourceState,
     read_ancestors, read_initial_settings, write_ancestors, write_initial_settings,
 };
 use crate::rows::Rows;
@@ -111,6 +111,31 @@ pub enum MirrorChange {
         /// The worker's number, which is not 0.
         claim: u64,
     },
+    /// Opens a mirror for writes at once, and warns about its source from then on. This and the following need level 6.
+    Force {
+        /// As for [`MirrorChange::Promote`].
+        settings: InitialSettings,
+        /// Whether the source is to be told.
+        must_notify: bool,
+    },
+    /// Records a check of the former source. `JobChanged` if that has another heartbeat.
+    Checked {
+        /// The heartbeat that the worker saw.
+        heartbeat: u64,
+        /// None ends the warning: the former source is gone, or follows this bucket.
+        check: Option<SourceCheck>,
+    },
+    /// At a source: warns that a mirror was promoted by force.
+    MirrorPromoted {
+        /// That mirror's reader.
+        reader: String,
+        /// The last change that it had.
+        sequence: Sequence,
+    },
+    /// Warns that the source's policy has new Deny statements.
+    NewDenies,
+    /// Ends all warnings.
+    Dismiss,
 }
 
 /// Where a source stopped taking writes.
@@ -142,6 +167,15 @@ impl Payload for ChangeMirror {
             }
             MirrorChange::Pause(is_paused) => _ = w.u8(4).flag(*is_paused),
             MirrorChange::Claim { heartbeat, claim } => _ = w.u8(5).u64(*heartbeat).u64(*claim),
+            MirrorChange::Force { settings, must_notify } => {
+                write_initial_settings(w.u8(6).flag(*must_notify), settings);
+            }
+            MirrorChange::Checked { heartbeat, check } => {
+                w.u8(7).u64(*heartbeat).option(check.as_ref(), |w, check| check.write(w));
+            }
+            MirrorChange::MirrorPromoted { reader, sequence } => _ = w.u8(8).text(reader).u64(sequence.0),
+            MirrorChange::NewDenies => _ = w.u8(9),
+            MirrorChange::Dismiss => _ = w.u8(10),
         }
     }
 
@@ -162,6 +196,11 @@ impl Payload for ChangeMirror {
             3 => MirrorChange::Set { keep_seconds: r.option(Reader::u32)?, rate: r.option(Reader::u64)? },
             4 => MirrorChange::Pause(r.flag()?),
             5 => MirrorChange::Claim { heartbeat: r.u64()?, claim: r.u64()? },
+            6 => MirrorChange::Force { must_notify: r.flag()?, settings: read_initial_settings(r)? },
+            7 => MirrorChange::Checked { heartbeat: r.u64()?, check: r.option(SourceCheck::read)? },
+            8 => MirrorChange::MirrorPromoted { reader: r.text()?, sequence: Sequence(r.u64()?) },
+            9 => MirrorChange::NewDenies,
+            10 => MirrorChange::Dismiss,
             _ => return Err(r.malformed()),
         };
         Ok(ChangeMirror { bucket, change })
@@ -172,7 +211,13 @@ impl Payload for ChangeMirror {
     }
 
     fn level(&self) -> FormatLevel {
-        FormatLevel::Five
+        use MirrorChange::*;
+        match self.change {
+            Demote { .. } | Promote { .. } | Discard | Set { .. } | Pause(_) | Claim { .. } => {
+                FormatLevel::Five
+            }
+            Force { .. } | Checked { .. } | MirrorPromoted { .. } | NewDenies | Dismiss => FormatLevel::Six,
+        }
     }
 }
 

@@ -101,7 +101,7 @@ impl QuerySpec for GetMirror {
     }
 }
 
-/// The group's buckets that follow a source.
+/// The group's buckets that follow a source, or have warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListMirrors {}
 wire! { ListMirrors {} }
@@ -112,8 +112,9 @@ impl QuerySpec for ListMirrors {
     type Answer = Vec<MirrorStatus>;
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
-        mirrors::following(rows)?
+        mirrors::all(rows)?
             .into_iter()
+            .filter(|(_, record)| record.link.is_some() || !record.warnings.is_empty())
             .filter_map(|(id, _)| MirrorStatus::of(rows, id).transpose())
             .collect()
     }

@@ -2,9 +2,9 @@
 
 use super::snapshot::write_time;
 use super::undo::{write_number, write_text};
-use super::{InitialSettings, Record, read_initial_settings, write_initial_settings};
+use super::{InitialSettings, MirrorWarnings, Record, read_initial_settings, write_initial_settings};
 use crate::codec::{Malformed, Reader, Writer};
-use esker_types::{BucketId, BucketName, ObjectKey, Sequence, Timestamp};
+use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp};
 
 /// Who changes a bucket's versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub struct MirrorSummary {
     pub keeps_removed: bool,
 }
 
-/// A bucket that is or was a mirror.
+/// A bucket that is or was a mirror, or whose mirror was promoted by force.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MirrorRecord {
     /// None once it is promoted.
@@ -36,6 +36,8 @@ pub struct MirrorRecord {
     pub keeping: Option<Keeping>,
     /// The buckets of other clusters for which its SSE-C envelopes may be sealed (snapshots 16).
     pub ancestors: Vec<BucketId>,
+    /// What operators must be told.
+    pub warnings: MirrorWarnings,
 }
 
 impl MirrorRecord {
@@ -44,9 +46,17 @@ impl MirrorRecord {
     /// Most ancestors. A read of an SSE-C object may try each.
     pub const ANCESTORS_MAX: usize = 128;
 
+    /// Whether the bucket is or was a mirror.
+    pub fn has_mirrored(&self) -> bool {
+        self.link.is_some() || self.keeping.is_some() || !self.ancestors.is_empty()
+    }
+
     /// The row as a backup has it. A rehearsal of a restore must not move the reader of production's mirror, and an old backup
     /// must keep its contents.
-    pub(crate) fn restored(self) -> MirrorRecord {
+    pub(crate) fn restored(mut self) -> MirrorRecord {
+        if let Some(former) = &mut self.warnings.former_source {
+            former.check.must_notify = false;
+        }
         MirrorRecord {
             link: self.link.map(|link| MirrorLink { is_paused: true, claim: 0, ..link }),
             keeping: self.keeping.map(|keeping| Keeping { seconds: Keeping::FOREVER, ..keeping }),
@@ -212,6 +222,12 @@ impl MirrorSource {
 
 impl Record for MirrorRecord {
     const NAME: &'static str = "mirror";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 1, 2];
+
+    /// Only a row with warnings needs the second version.
+    fn format_level(&self, _group: FormatLevel) -> FormatLevel {
+        if self.warnings.is_empty() { FormatLevel::Five } else { FormatLevel::Six }
+    }
 
     fn write(&self, w: &mut Writer) {
         w.option(self.link.as_ref(), |w, link| {
@@ -228,9 +244,17 @@ impl Record for MirrorRecord {
         });
         w.option(self.keeping, |w, it| _ = write_time(w.u32(it.seconds).u64(it.from.0), it.promoted));
         write_ancestors(w, &self.ancestors);
+        if !self.warnings.is_empty() {
+            self.warnings.write(w);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let first = Self::read_old(r, 1)?;
+        Ok(MirrorRecord { warnings: MirrorWarnings::read(r)?, ..first })
+    }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
         let link = r.option(|r| {
             Ok(MirrorLink {
                 source: MirrorSource::read(r)?,
@@ -255,7 +279,7 @@ impl Record for MirrorRecord {
         let keeping = r.option(|r| {
             Ok(Keeping { seconds: r.u32()?, from: Sequence(r.u64()?), promoted: r.option(Reader::time)? })
         })?;
-        Ok(MirrorRecord { link, keeping, ancestors: read_ancestors(r)? })
+        Ok(MirrorRecord { link, keeping, ancestors: read_ancestors(r)?, warnings: MirrorWarnings::default() })
     }
 }
 

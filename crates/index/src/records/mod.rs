@@ -22,6 +22,7 @@ mod lock;
 mod loss;
 mod manifest;
 mod mirror;
+mod mirror_warnings;
 mod mirrored;
 mod past;
 mod replication;
@@ -59,6 +60,7 @@ pub use mirror::{
     CopyCursor, Keeping, MirrorLink, MirrorRecord, MirrorSource, MirrorStage, MirrorSummary, Role,
     SourceSettings,
 };
+pub use mirror_warnings::{FormerSource, MirrorWarnings, SourceCheck};
 pub use mirrored::{CopiedItem, CopyNext, MirroredChange, MirroredVersion, SourceState};
 pub use past::{HistoryRecord, PastRecord, RemovalRecord, RemovedVersion, TraceRecord};
 pub use replication::{Doubt, Failure, Failures, ReplicationProgress};

@@ -4,6 +4,7 @@ mod distrust;
 mod formats;
 mod handover;
 mod model;
+mod warnings;
 
 use crate::support::feed::reader;
 use crate::support::import::{HOUR, created, fill, filling, finish, foreign, listed, versioning, write};

@@ -4,11 +4,11 @@ use super::show::{describe, may_see};
 use super::{Mirrors, link_of, remote};
 use crate::request::{bucket_name, flag, json, may_create, required};
 use esker_access::Action;
-use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, MirrorList, SourceBuckets};
+use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, SourceBuckets};
 use esker_index::command::{MirrorChange, SealBucket, StartMirror};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetMirror, SourceHead};
-use esker_index::records::{Keeping, MirrorLink, MirrorRecord, MirrorSource, MirrorStage};
+use esker_index::records::{Keeping, MirrorLink, MirrorSource, MirrorStage};
 use esker_objects::authorize::Sender;
 use esker_objects::metadata::ProposeError;
 use esker_objects::mirror::exchange::Question;
@@ -39,13 +39,13 @@ pub(crate) async fn answer(
     let parameters: &[&str] = match (method.as_str(), action) {
         ("GET", "list") => &["action"],
         ("GET", "sources") => &["action", "target"],
-        ("GET", "show") | ("POST", "discard") => &["action", "bucket"],
+        ("GET", "show") | ("POST", "discard" | "dismiss") => &["action", "bucket"],
         ("POST", "add") => &["action", "bucket", "target", "of", "keep", "rate"],
         ("POST", "set") => &["action", "bucket", "keep", "rate"],
         ("POST", "demote") => &["action", "bucket", "target", "of", "reader"],
         ("POST", "promote") => &["action", "bucket", "force", "with-settings"],
         _ => {
-            let message = "The action must be list, show or sources with GET, or add, set, demote, promote or discard with POST.";
+            let message = "The action must be list, show or sources with GET, or add, set, demote, promote, dismiss or discard with POST.";
             return Err(S3Error::invalid_argument("action", action, message));
         }
     };
@@ -59,7 +59,7 @@ pub(crate) async fn answer(
     refuse_others(&given, parameters)?;
     all.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
     let bucket = match action {
-        "list" => return json(&MirrorList { mirrors: all.list().await? }),
+        "list" => return json(&all.list().await?),
         "sources" => {
             let name = required(&given, "target")?;
             let found = remote::buckets(all.deliveries.store_client(&all.target(name)?).await?, name).await?;
@@ -79,6 +79,7 @@ pub(crate) async fn answer(
             all.demote(sender, &bucket, given.get("target"), (of, given.get("reader"))).await?
         }
         "promote" => all.promote(&bucket, flag(&given, "force")?, flag(&given, "with-settings")?).await?,
+        "dismiss" => return json(&all.dismiss(all.objects.fresh_route(&bucket).await?).await?),
         "discard" => all.discard(&bucket).await?,
         _ => all.show(&bucket, sender.may_operate(Action::ManageMirrors).is_ok()).await?,
     })
@@ -131,7 +132,7 @@ impl Mirrors {
     pub(super) async fn show(&self, name: &BucketName, with_settings: bool) -> Result<Mirror, S3Error> {
         let (_, (status, settings)) =
             self.objects.ask(name, |bucket| GetMirror { bucket, with_settings }).await?;
-        if status.record == MirrorRecord::default() {
+        if !status.record.has_mirrored() {
             return Err(refused(Refusal::NotAMirror));
         }
         Ok(describe(&status, &settings, self.objects.now()))

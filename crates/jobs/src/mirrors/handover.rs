@@ -9,7 +9,7 @@ use esker_client::api::mirrors::{KEEP_DEFAULT, Mirror, MirrorState};
 use esker_index::command::{ChangeMirror, Handover, MirrorChange};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetMirror, SourceHead};
-use esker_index::records::{MirrorLink, MirrorRecord, MirrorStage, TargetKind};
+use esker_index::records::{MirrorLink, MirrorStage, TargetKind};
 use esker_objects::authorize::Sender;
 use esker_objects::bucket_access::source_name;
 use esker_objects::metadata::ProposeError;
@@ -18,7 +18,7 @@ use esker_objects::refusal::{mirror_filling, refused, s3_error};
 use esker_objects::route::Route;
 use esker_objects::targets::target_id;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, MfaDelete};
+use esker_types::{BucketName, FormatLevel, MfaDelete};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -121,7 +121,7 @@ impl Mirrors {
         let link = match &status.record.link {
             Some(link) if link.stage == MirrorStage::Open => link,
             Some(_) => return Err(mirror_filling()),
-            None if status.record == MirrorRecord::default() => return Err(refused(Refusal::NotAMirror)),
+            None if !status.record.has_mirrored() => return Err(refused(Refusal::NotAMirror)),
             None => return self.show(name, true).await,
         };
         let (handover, stored) = if force { (None, stored) } else { self.catch_up(route, link).await? };
@@ -136,9 +136,13 @@ impl Mirrors {
         intake::filler(&self.objects, name, route).abort_uploads().await?;
         let before = self.status(route).await?;
         let deadline = Instant::now() + CATCH_UP;
+        let change = match force && self.objects.metadata.level(route.group) >= FormatLevel::Six {
+            // A paused mirror may be the rehearsal of a restore, which must not alarm production.
+            true => MirrorChange::Force { settings, must_notify: !link.is_paused },
+            false => MirrorChange::Promote { handover, settings },
+        };
         loop {
-            let change = MirrorChange::Promote { handover, settings: settings.clone() };
-            match self.propose(route, ChangeMirror { bucket: route.bucket, change }).await {
+            match self.propose(route, ChangeMirror { bucket: route.bucket, change: change.clone() }).await {
                 Ok(_) => break,
                 Err(ProposeError::Refused(Refusal::TooEarly)) if Instant::now() < deadline => {
                     sleep(10 * POLL).await;

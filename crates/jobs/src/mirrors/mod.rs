@@ -7,10 +7,12 @@ mod handover;
 mod intake;
 mod remote;
 mod show;
+mod warnings;
 mod worker;
 
 pub(crate) use remote::Remote;
 pub(crate) use show::state;
+pub(crate) use warnings::warnings;
 
 use crate::deliveries::Deliveries;
 use crate::job::{Found, SharedKind, Step, StepError};
@@ -19,7 +21,7 @@ use esker_client::api::mirrors::MIRROR;
 use esker_index::command::{ChangeMirror, CommandBody, MirrorChange};
 use esker_index::outcome::Done;
 use esker_index::query::{GetMirror, ListMirrors, MirrorStatus};
-use esker_index::records::{MirrorLink, MirrorRecord, MirrorSource};
+use esker_index::records::{FormerSource, MirrorLink, MirrorRecord, MirrorSource};
 use esker_objects::Objects;
 use esker_objects::metadata::MetadataClient;
 use esker_objects::metadata::ProposeError;
@@ -93,10 +95,17 @@ pub(crate) fn link_of(status: &MirrorStatus) -> Result<&MirrorLink, S3Error> {
         .ok_or_else(|| esker_objects::refusal::refused(esker_index::outcome::Refusal::NotAMirror))
 }
 
+/// What a node does for a bucket.
+pub(crate) enum Task {
+    Follow(Box<Worker>),
+    /// One check of a former source. The next is due when the heartbeat has stood still for the time of a takeover.
+    Check(Route, Box<FormerSource>),
+}
+
 #[async_trait]
 impl SharedKind for Mirrors {
     type Id = (GroupId, BucketId);
-    type Job = Worker;
+    type Job = Task;
     /// Each waits for its source most of the time, and none may wait for a turn.
     const CONCURRENCY: usize = MirrorRecord::PER_GROUP_MAX;
     const TAKEOVER: Duration = Duration::from_secs(7);
@@ -119,26 +128,36 @@ impl SharedKind for Mirrors {
         mirrors
             .into_iter()
             .filter_map(|status| {
-                status.record.link.filter(|link| !link.is_paused).map(|link| Found {
-                    id: (group, status.bucket),
-                    kind: MIRROR,
-                    name: show::job_id(&status.name),
-                    group,
-                    heartbeat: link.heartbeat,
-                    is_vacant: link.claim == 0,
-                })
+                let (heartbeat, is_vacant) = match (status.record.link, status.record.warnings.former_source)
+                {
+                    (Some(link), _) if !link.is_paused => (link.heartbeat, link.claim == 0),
+                    (None, Some(former)) => (former.heartbeat, former.heartbeat == 0),
+                    _ => return None,
+                };
+                let name = show::job_id(&status.name);
+                Some(Found { id: (group, status.bucket), kind: MIRROR, name, group, heartbeat, is_vacant })
             })
             .collect()
     }
 
-    async fn claim(&self, found: &Found<Self::Id>) -> Result<Worker, StepError> {
+    async fn claim(&self, found: &Found<Self::Id>) -> Result<Task, StepError> {
         let (route, claim) =
             (Route { group: found.id.0, bucket: found.id.1 }, self.objects.random.u64().max(1));
+        let MirrorRecord { link, warnings, .. } = self.status(route).await?.record;
+        if let (None, Some(former)) = (link, warnings.former_source) {
+            return Ok(Task::Check(route, Box::new(former)));
+        }
         self.change(route, MirrorChange::Claim { heartbeat: found.heartbeat, claim }).await?;
-        Ok(Worker::new(self.clone(), route, claim))
+        Ok(Task::Follow(Box::new(Worker::new(self.clone(), route, claim))))
     }
 
-    async fn step(&self, worker: &mut Worker) -> Result<Step, StepError> {
-        worker.step().await.map(|()| Step::More { commands: 0 })
+    async fn step(&self, task: &mut Task) -> Result<Step, StepError> {
+        match task {
+            Task::Follow(worker) => worker.step().await.map(|()| Step::More { commands: 0 }),
+            Task::Check(route, former) => {
+                self.check_former_source(*route, former).await?;
+                Ok(Step::Finished)
+            }
+        }
     }
 }

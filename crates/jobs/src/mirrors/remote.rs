@@ -5,10 +5,10 @@ use esker_client::{Body, Client, Error, Method, Policy, Request};
 use esker_index::query::Wire;
 use esker_index::records::MirrorSource;
 use esker_objects::bucket_access::source_name;
-use esker_objects::mirror::exchange::{self, Call, Question};
+use esker_objects::mirror::exchange::{self, Call, Question, Standing};
 use esker_s3::printable::printable;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
+use esker_types::{BucketName, Sequence};
 use http::StatusCode;
 use std::time::Duration;
 
@@ -37,6 +37,12 @@ impl Remote {
     pub(crate) async fn ask<T: Wire>(&self, question: Question) -> Result<T, S3Error> {
         let reply = self.client.send(self.request(question)).await.map_err(|error| self.explain(&error))?;
         exchange::decode(reply.into_body())
+    }
+
+    /// Asks a former source, which may well be down, so it does not wait long.
+    pub(super) async fn standing(&self, promoted_at: Option<Sequence>) -> Result<Option<Standing>, S3Error> {
+        let request = self.request(Question::Standing(promoted_at)).timeout(Duration::from_secs(5));
+        exchange::decode(self.client.send(request).await.map_err(|error| self.explain(&error))?.into_body())
     }
 
     /// Asks for an extent.

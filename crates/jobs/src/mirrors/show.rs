@@ -1,11 +1,11 @@
 //! Mirrors as the APIs show them.
 
-use super::Mirrors;
+use super::{Mirrors, warnings};
 use crate::request::{Filter, Steer, actions, bucket_name, visible};
 use esker_access::Action;
 use esker_client::api::Held;
 use esker_client::api::jobs::{Job, JobStatus};
-use esker_client::api::mirrors::{Keep, MIRROR, Mirror, MirrorState, SourceSetting};
+use esker_client::api::mirrors::{Keep, MIRROR, Mirror, MirrorList, MirrorState, SourceSetting};
 use esker_index::command::MirrorChange;
 use esker_index::query::{ListMirrors, MirrorStatus};
 use esker_index::records::{InitialSettings, Keeping, MirrorStage};
@@ -35,8 +35,6 @@ pub(super) fn describe(status: &MirrorStatus, stored: &InitialSettings, now: Tim
     let link = status.record.link.as_ref();
     let open = link.is_none_or(|link| link.stage == MirrorStage::Open);
     let as_of = link.filter(|_| open).map(|_| status.horizon);
-    let named = link.map_or(&status.name, |link| &link.source.bucket);
-    let described = stored.iter().filter_map(|setting| settings::describe(named, setting));
     Mirror {
         bucket: status.name.to_string(),
         source: link.map(|link| source_name(&link.source)),
@@ -57,10 +55,15 @@ pub(super) fn describe(status: &MirrorStatus, stored: &InitialSettings, now: Tim
         },
         rate: link.and_then(|link| link.rate),
         error: link.and_then(|link| link.error.clone()),
-        source_settings: described
-            .map(|(name, text)| SourceSetting { name: name.to_owned(), text })
-            .collect(),
+        source_settings: source_settings(status, stored),
+        warnings: warnings(status),
     }
+}
+
+pub(super) fn source_settings(status: &MirrorStatus, stored: &InitialSettings) -> Vec<SourceSetting> {
+    let named = status.record.link.as_ref().map_or(&status.name, |link| &link.source.bucket);
+    let described = stored.iter().filter_map(|setting| settings::describe(named, setting));
+    described.map(|(name, text)| SourceSetting { name: name.to_owned(), text }).collect()
 }
 
 pub(super) fn may_see(sender: &Sender<'_>) -> Result<(), S3Error> {
@@ -68,15 +71,17 @@ pub(super) fn may_see(sender: &Sender<'_>) -> Result<(), S3Error> {
 }
 
 impl Mirrors {
-    /// The buckets that follow a source, by name.
-    pub(super) async fn list(&self) -> Result<Vec<Mirror>, S3Error> {
+    /// The buckets that follow a source, by name, and all warnings.
+    pub(super) async fn list(&self) -> Result<MirrorList, S3Error> {
         let mut all = Vec::new();
         for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
-            let listed = self.objects.metadata.ask(group, ListMirrors {}).await?;
-            all.extend(listed.iter().map(|status| describe(status, &Vec::new(), self.objects.now())));
+            all.extend(self.objects.metadata.ask(group, ListMirrors {}).await?);
         }
-        all.sort_by(|one, other| one.bucket.cmp(&other.bucket));
-        Ok(all)
+        all.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
+        let following = all.iter().filter(|status| status.record.link.is_some());
+        let mirrors = following.map(|status| describe(status, &Vec::new(), self.objects.now())).collect();
+        all.sort_by_key(|status| !status.record.warnings.is_split());
+        Ok(MirrorList { mirrors, warnings: all.iter().flat_map(warnings).collect() })
     }
 
     /// The mirrors as jobs, if the sender may see them.
@@ -86,7 +91,7 @@ impl Mirrors {
         }
         let is_wanted =
             |mirror: &Mirror| filter.bucket.as_ref().is_none_or(|name| name.as_str() == mirror.bucket);
-        Ok(self.list().await?.into_iter().filter(is_wanted).map(job).collect())
+        Ok(self.list().await?.mirrors.into_iter().filter(is_wanted).map(job).collect())
     }
 
     pub(crate) async fn steer(&self, sender: &Sender<'_>, bucket: &str, steer: Steer) -> Result<(), S3Error> {

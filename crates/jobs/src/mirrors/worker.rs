@@ -140,6 +140,7 @@ impl Worker {
         };
         if settings_count.is_none() || settings_count != link.source_settings {
             let head: Box<SourceHead> = intake.remote.ask(Question::Head).await?;
+            self.all.announce_denies(self.route, &head.settings).await?;
             log.commit(MirrorStep::Settings(head.settings_count, head.settings)).await?;
         }
         if !self.has_finished_page {

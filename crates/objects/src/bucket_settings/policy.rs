@@ -28,6 +28,12 @@ impl BucketPolicy {
         let policy = Policy::parse(&text, PolicyKind::Bucket(bucket.as_str()))?;
         Ok(BucketPolicy { text, policy })
     }
+
+    /// The document in a stored policy.
+    pub(crate) fn stored_text(stored: &[u8]) -> Option<String> {
+        let (&VERSION, text) = stored.split_first()? else { return None };
+        String::from_utf8(text.to_vec()).ok()
+    }
 }
 
 impl BucketSetting for BucketPolicy {
@@ -40,8 +46,7 @@ impl BucketSetting for BucketPolicy {
     }
 
     fn decode(bucket: &BucketName, stored: &Bytes) -> Option<BucketPolicy> {
-        let (&VERSION, text) = stored.split_first()? else { return None };
-        BucketPolicy::parse(bucket, String::from_utf8(text.to_vec()).ok()?).ok()
+        BucketPolicy::parse(bucket, BucketPolicy::stored_text(stored)?).ok()
     }
 }
 

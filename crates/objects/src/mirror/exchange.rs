@@ -55,12 +55,37 @@ pub enum Question {
         /// The extent's place in that, from 0.
         number: u16,
     },
+    /// After a forced promotion, and so without a reader: a [`Standing`], or none if the bucket is gone. With the last change that
+    /// the mirror had, it also notifies the source of the promotion.
+    Standing(Option<Sequence>),
+}
+
+/// What a source reports to a mirror that was promoted by force.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Standing {
+    /// Its last change.
+    pub sequence: Sequence,
+    /// Its reader at its own source, if it is a mirror by now.
+    pub own_reader: Option<String>,
+    /// Whether it has taken the notice, which needs format level 6.
+    pub is_notified: bool,
+}
+
+impl Wire for Standing {
+    fn write_to(&self, w: &mut Writer) {
+        (self.sequence, self.own_reader.clone(), self.is_notified).write_to(w);
+    }
+
+    fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
+        let (sequence, own_reader, is_notified) = Wire::read_from(r)?;
+        Ok(Standing { sequence, own_reader, is_notified })
+    }
 }
 
 impl Call {
     /// Whether the audit log of changes has it.
     pub fn is_change(&self) -> bool {
-        matches!(self, Call::Of(_, _, Question::Attach | Question::Detach))
+        matches!(self, Call::Of(_, _, Question::Attach | Question::Detach | Question::Standing(Some(_))))
     }
 }
 
@@ -96,6 +121,7 @@ impl Wire for Call {
             Question::Extent { key, sequence, manifest, number } => {
                 w.u8(7).text(key.as_str()).u64(sequence.0).raw(manifest.as_bytes()).u16(*number);
             }
+            Question::Standing(promoted_at) => promoted_at.write_to(w.u8(8)),
         }
     }
 
@@ -118,6 +144,7 @@ impl Wire for Call {
                 manifest: ManifestId::from_bytes(r.array()?),
                 number: r.u16()?,
             },
+            8 => Question::Standing(Wire::read_from(r)?),
             _ => return Err(r.malformed()),
         };
         Ok(Call::Of(bucket, reader, question))

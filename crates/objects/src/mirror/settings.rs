@@ -25,7 +25,8 @@ pub fn describe(
     (setting, value): &(SettingKind, Bytes),
 ) -> Option<(&'static str, String)> {
     let text = match *setting {
-        kind::POLICY => BucketPolicy::decode(source, value)?.text,
+        // Not parsed: a promoted mirror no longer knows the bucket that its resources name.
+        kind::POLICY => BucketPolicy::stored_text(value)?,
         kind::ENCRYPTION => BucketEncryption::decode(source, value)?.to_xml(),
         kind::TAGGING => TagSet::decode(source, value)?.to_string(),
         kind::CORS => CorsConfiguration::decode(source, value)?.to_xml(),

@@ -1,19 +1,20 @@
 //! Answers a mirror's calls (changes 16, 21).
 
-use super::exchange::{Call, DataKeys, Question, encode};
+use super::exchange::{Call, DataKeys, Question, Standing, encode};
 use super::{READER_OWNER, settings};
 use crate::feed::ReaderCaller;
 use crate::handle::Objects;
-use crate::refusal::refused;
+use crate::refusal::{refused, s3_error};
 use bytes::Bytes;
-use esker_index::command::ReaderChange;
+use esker_index::command::{ChangeMirror, MirrorChange, ReaderChange};
 use esker_index::query::{
-    CopyForMirror, GetSourceHead, ListDirectory, MirrorChanges, PositionError, ReadForMirror, TypedQuery,
+    CopyForMirror, GetMirror, GetSourceHead, ListDirectory, MirrorChanges, PositionError, ReadForMirror,
+    TypedQuery,
 };
 use esker_index::records::{CopiedItem, MirroredVersion, Position, ReaderRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
-use esker_types::{BucketId, BucketName, GroupId, ObjectKey};
+use esker_types::{BucketId, BucketName, FormatLevel, GroupId, ObjectKey, Sequence};
 use futures::stream::BoxStream;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -102,7 +103,29 @@ impl Objects {
             Question::Extent { key, sequence, manifest, number } => {
                 return self.serve_extent(&name, (&key, sequence), manifest, number).await;
             }
+            Question::Standing(promoted_at) => encode(&self.standing(&name, &reader, promoted_at).await?),
         }))
+    }
+
+    async fn standing(
+        &self,
+        name: &BucketName,
+        reader: &str,
+        promoted_at: Option<Sequence>,
+    ) -> Result<Option<Standing>, S3Error> {
+        let (route, (status, _)) =
+            match self.ask(name, |bucket| GetMirror { bucket, with_settings: false }).await {
+                Err(error) if error.code == ErrorCode::NoSuchBucket => return Ok(None),
+                found => found?,
+            };
+        let notice = promoted_at.filter(|_| self.metadata.level(route.group) >= FormatLevel::Six);
+        if let Some(sequence) = notice {
+            let change = MirrorChange::MirrorPromoted { reader: reader.to_owned(), sequence };
+            let command = ChangeMirror { bucket: route.bucket, change };
+            self.metadata.propose(route.group, command.into(), None).await.map_err(s3_error)?;
+        }
+        let own_reader = status.record.link.map(|link| link.source.reader);
+        Ok(Some(Standing { sequence: status.sequence, own_reader, is_notified: notice.is_some() }))
     }
 
     async fn at_position<T, Q: TypedQuery<Answer = Option<Result<T, PositionError>>>>(

@@ -13,9 +13,9 @@ use crate::keys;
 use crate::mirrors;
 use crate::outcome::Refusal;
 use crate::records::{
-    BucketRecord, CopyCursor, FeedPhase, ForkRecord, HistoryRecord, InitialSettings, Keeping, MirrorLink,
-    MirrorRecord, MirrorSource, MirrorStage, Origin, OriginRecord, PastRecord, Position, ReaderRecord,
-    ReaderState, Role, SettingKind, SourceState,
+    BucketRecord, CopyCursor, FeedPhase, ForkRecord, FormerSource, HistoryRecord, InitialSettings, Keeping,
+    MirrorLink, MirrorRecord, MirrorSource, MirrorStage, MirrorWarnings, Origin, OriginRecord, PastRecord,
+    Position, ReaderRecord, ReaderState, Role, SettingKind, SourceCheck, SourceState,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{history, load, rows_under};
@@ -81,7 +81,9 @@ fn check_new_link<R: Rows + ?Sized>(
     if !is_bounded {
         refuse!(Refusal::Malformed);
     }
-    if mirrors::following(context.rows)?.len() >= MirrorRecord::PER_GROUP_MAX {
+    if mirrors::all(context.rows)?.iter().filter(|(_, it)| it.link.is_some()).count()
+        >= MirrorRecord::PER_GROUP_MAX
+    {
         refuse!(Refusal::TooManyMirrors);
     }
     forks::check_lasting(context, (mirror.id, &mirror.bucket))
@@ -133,7 +135,8 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
     }
     let stage = MirrorStage::Copying(CopyCursor::Versions(None));
     let link = MirrorLink { rate, ..MirrorLink::new(source.clone(), stage, sequence, mark) };
-    mirror.record = MirrorRecord { link: Some(link), keeping: None, ancestors: state.ancestors.clone() };
+    mirror.record =
+        MirrorRecord { link: Some(link), ancestors: state.ancestors.clone(), ..MirrorRecord::default() };
     mirror.keep(keep_seconds, None);
     mirror.save(context)
 }
@@ -170,6 +173,30 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
             let link = or_refuse!(link.ok_or(Refusal::JobChanged));
             (link.claim, link.heartbeat) = (*claim, heartbeat.wrapping_add(1));
         }
+        MirrorChange::Force { settings, must_notify } => {
+            let (source, sequence) = (or_refuse!(mirror.link()).source.clone(), mirror.bucket.sequence);
+            or_refuse!(promote(context, &mut mirror, None, settings)?);
+            let check = SourceCheck { must_notify: *must_notify, ..SourceCheck::default() };
+            mirror.record.warnings.former_source =
+                Some(FormerSource { source, sequence, heartbeat: 0, check });
+        }
+        MirrorChange::Checked { heartbeat, check } => {
+            let former = mirror.record.warnings.former_source.take_if(|it| it.heartbeat == *heartbeat);
+            let (former, heartbeat) =
+                (or_refuse!(former.ok_or(Refusal::JobChanged)), heartbeat.wrapping_add(1));
+            mirror.record.warnings.former_source =
+                check.clone().map(|check| FormerSource { heartbeat, check, ..former });
+        }
+        MirrorChange::MirrorPromoted { reader, sequence } => {
+            // A reader that has moved on belongs to a mirror that still follows. A restored copy of that one was promoted.
+            let row: Option<ReaderRecord> = load(context.rows, &keys::reader(mirror.id, reader))?;
+            if mirror.record.link.is_some() || row.is_some_and(|it| it.position.sequence > *sequence) {
+                return done();
+            }
+            mirror.record.warnings.promoted_mirror = Some((reader.clone(), *sequence));
+        }
+        MirrorChange::NewDenies => mirror.record.warnings.has_new_denies = true,
+        MirrorChange::Dismiss => mirror.record.warnings = MirrorWarnings::default(),
     }
     mirror.save(context)
 }
