@@ -283,12 +283,19 @@ pub(crate) struct Keys<'a> {
     pub(crate) sees_unverified: bool,
     /// Whether a federated user has the names and tags of its issuer.
     pub(crate) is_issuer: bool,
+    /// Whether the request is about all versions at once, so that a Deny for any version id applies.
+    pub(crate) is_any_version: bool,
 }
 
 impl Keys<'static> {
     /// A request of which nothing is known.
-    pub(crate) const NONE: Keys<'static> =
-        Keys { context: None, removes_version: None, sees_unverified: false, is_issuer: false };
+    pub(crate) const NONE: Keys<'static> = Keys {
+        context: None,
+        removes_version: None,
+        sees_unverified: false,
+        is_issuer: false,
+        is_any_version: false,
+    };
 }
 
 impl Keys<'_> {

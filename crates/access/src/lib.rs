@@ -26,6 +26,7 @@ mod pattern;
 mod policy;
 mod principal;
 mod resource;
+mod surface;
 
 pub use account::{Account, AccountId, CanonicalId};
 pub use acl::{Acl, CannedAcl, Grant, Grantee, Permission, TooManyGrants, UnknownCannedAcl};
@@ -50,3 +51,4 @@ pub use policy::{
 };
 pub use principal::{FederatedUser, Principal, Session, UniqueId, User};
 pub use resource::Resource;
+pub use surface::Surface;

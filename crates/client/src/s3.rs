@@ -2,6 +2,7 @@
 
 use crate::{Client, Error, Fields as _, Method, Request, StatusCode};
 use bytes::Bytes;
+use esker_access::Surface;
 use esker_s3::S3Error;
 use esker_s3::tags::Tagged;
 use esker_s3::xml::{Element, Writer, is_xml, read};
@@ -123,6 +124,7 @@ impl Client {
     }
 
     /// Deletes up to 1,000 versions for good, each given as key and id. Returns those that the server refused.
+    /// Esker also obeys a Deny of `s3:DeleteObject` here, as its job for emptying does.
     pub async fn delete_versions(
         &self,
         bucket: &str,
@@ -140,7 +142,10 @@ impl Client {
                     });
                 }
             });
-            let request = Request::bucket(Method::POST, bucket).flag("delete").checked_body(document);
+            let request = Request::bucket(Method::POST, bucket)
+                .flag("delete")
+                .header(Surface::TOOL_HEADER, "1")
+                .checked_body(document);
             for error in self.xml(request.repeatable(), "DeleteResult").await?.all("Error") {
                 let [key, message] = ["Key", "Message"].map(|name| error.field(name).to_owned());
                 refused.push(Undeleted { key, message });
@@ -148,7 +153,8 @@ impl Client {
         }
         // No XML document can name these keys.
         for (key, id) in unnameable {
-            match self.send(Request::object(Method::DELETE, bucket, key).query("versionId", id)).await {
+            let request = Request::object(Method::DELETE, bucket, key).query("versionId", id);
+            match self.send(request.header(Surface::TOOL_HEADER, "1")).await {
                 Err(Error::Refused(refusal)) => {
                     refused.push(Undeleted { key: key.clone(), message: refusal.message });
                 }

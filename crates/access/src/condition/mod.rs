@@ -39,6 +39,9 @@ impl Condition {
 
     /// Whether it holds for a request, in a statement with this effect.
     pub(crate) fn holds(&self, keys: &Keys<'_>, effect: Effect) -> bool {
+        if keys.is_any_version && self.key.name() == KeyName::VersionId {
+            return effect == Effect::Deny;
+        }
         let mut values = keys.values(&self.key).peekable();
         let is_missing = values.peek().is_none();
         if self.operator.comparison == Comparison::Null {

@@ -3,6 +3,7 @@
 use super::Request;
 use crate::acl::Grant;
 use crate::policy::Statement;
+use crate::surface::Surface;
 use std::fmt;
 
 /// What was decided, and why.
@@ -93,9 +94,14 @@ impl Decision<'_> {
         let (action, resource) = (request.action.text(), request.resource);
         let is_own = request.principal.account().is_some_and(|account| account.canonical == *request.owner);
         let reason = match self.reason {
-            Reason::Statement { source, .. } if is_own && self.verdict == Verdict::ExplicitDeny => {
+            Reason::Statement { source, statement, .. }
+                if is_own && self.verdict == Verdict::ExplicitDeny =>
+            {
                 let (article, name) = source.names();
-                format!(" with an explicit deny in {article}{name}")
+                let plain = statement.denied_plain_actions(request.action, Surface::Tool).next();
+                let plain = plain.filter(|_| !statement.covers(request.action));
+                let of = plain.map(|(plain, _)| format!(" of {}", plain.text())).unwrap_or_default();
+                format!(" with an explicit deny{of} in {article}{name}")
             }
             Reason::Nothing(Source::Identity) if is_own && request.action.must_be_named() => {
                 format!(

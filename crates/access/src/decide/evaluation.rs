@@ -6,11 +6,15 @@ use crate::account::CanonicalId;
 use crate::action::Action;
 use crate::arn::ArnParts;
 use crate::arn_pattern::Share;
+use crate::condition::KeyName;
 use crate::context::Keys;
 use crate::policy::{Effect, Policy, Statement};
 use crate::principal::Principal;
 use crate::resource::Resource;
+use crate::surface::{Reach, Surface};
 use std::cell::OnceCell;
+
+const LIST_PARAMETERS: [KeyName; 3] = [KeyName::Prefix, KeyName::Delimiter, KeyName::MaxKeys];
 
 /// One decision under way.
 pub(super) struct Evaluation<'r, 'a> {
@@ -28,6 +32,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             removes_version: request.removes_version,
             sees_unverified: false,
             is_issuer: false,
+            is_any_version: false,
         };
         Evaluation { request, policies: *policies, keys, arn: OnceCell::new() }
     }
@@ -79,7 +84,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
 
     /// The first statement that denies the request.
     pub(super) fn denial(&self) -> Option<Reason<'a>> {
-        let Policies { identity, boundary, session, service_key, bucket } = self.policies;
+        let Policies { identity, boundary, session, service_key, bucket, .. } = self.policies;
         let of = |list: &'a [Attached], source| self.first_of(list, source, Effect::Deny);
         let of_one =
             |one: Option<&'a Attached>, source| of(one.map(std::slice::from_ref).unwrap_or_default(), source);
@@ -207,18 +212,39 @@ impl<'r, 'a> Evaluation<'r, 'a> {
     ) -> impl Iterator<Item = (usize, &'a Statement)> {
         let statements = policy.statements().iter().enumerate();
         statements.filter(move |(_, statement)| {
+            let Request { action, resource, .. } = *self.request;
             statement.effect() == effect
-                && statement.covers(self.request.action)
-                && match self.request.resource {
-                    Resource::Prefix { .. } => {
-                        statement.applies_to_prefix(&self.arn(), Share::Some, &self.keys)
-                    }
-                    Resource::AllObjects(_) => {
-                        statement.applies_to_prefix(&self.arn(), Share::All, &self.keys)
-                    }
-                    _ => statement.applies(&self.arn(), &self.keys),
-                }
+                && (statement.covers(action) && matches(statement, action, resource, &self.arn(), &self.keys)
+                    || self.denies_plain_action(statement))
         })
+    }
+
+    /// Whether a statement refuses the request by denying one of its plain actions (access 70, 71).
+    fn denies_plain_action(&self, statement: &Statement) -> bool {
+        let Request { action, resource, .. } = *self.request;
+        statement.denied_plain_actions(action, self.policies.surface).any(|(plain, reach)| {
+            let (resource, name) = match (reach, resource) {
+                (Reach::Bucket, _) if statement.keys().iter().any(|key| LIST_PARAMETERS.contains(key)) => {
+                    return false;
+                }
+                (Reach::Objects, Resource::Bucket(bucket)) => {
+                    (Resource::AllObjects(bucket), format!("{bucket}/"))
+                }
+                (Reach::Objects, Resource::Object { bucket, key }) => (resource, format!("{bucket}/{key}")),
+                _ => return matches(statement, plain, resource, &self.arn(), &self.keys),
+            };
+            let keys = Keys {
+                removes_version: (action == Action::DropSnapshot).then_some(true),
+                is_any_version: true,
+                ..self.keys
+            };
+            matches(statement, plain, resource, &["arn", "aws", "s3", "", "", &name], &keys)
+        })
+    }
+
+    /// Whether the request can reveal removed versions, which public grants don't cover by default (access 72).
+    pub(super) fn reads_history(&self) -> bool {
+        self.policies.surface == Surface::History && self.request.action.reads_history()
     }
 
     fn arn(&self) -> ArnParts<'_> {
@@ -236,6 +262,10 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             // So that `arn:aws:s3:::*` names it as well as `*` does, and no bucket's ARN.
             Resource::Whole => (String::new(), "*".to_owned()),
             Resource::Bucket(bucket) => (String::new(), bucket.to_owned()),
+            // Erasing a key is granted on the bucket. The key matters only to the plain actions.
+            Resource::Object { bucket, .. } if self.request.action == Action::DropSnapshot => {
+                (String::new(), bucket.to_owned())
+            }
             Resource::AllObjects(bucket) => (String::new(), format!("{bucket}/")),
             Resource::Object { bucket, key } | Resource::Prefix { bucket, prefix: key } => {
                 (String::new(), [bucket, "/", key].concat())
@@ -248,5 +278,20 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             Resource::Queue { account, name, .. } => (account.to_string(), name.to_owned()),
         });
         ["arn", "aws", service, region, account, name]
+    }
+}
+
+/// Whether a statement's resources and conditions match an action on the resource that has this ARN.
+fn matches(
+    statement: &Statement,
+    action: Action,
+    resource: Resource<'_>,
+    arn: &ArnParts<'_>,
+    keys: &Keys<'_>,
+) -> bool {
+    match resource {
+        Resource::Prefix { .. } => statement.applies_to_prefix(action, arn, Share::Some, keys),
+        Resource::AllObjects(_) => statement.applies_to_prefix(action, arn, Share::All, keys),
+        _ => statement.applies(arn, keys),
     }
 }

@@ -57,6 +57,10 @@ impl<'a> Grants<'a> {
             return;
         }
         for (number, statement) in evaluation.applying(policy, Effect::Allow) {
+            let is_public = || *request.principal == Principal::Anonymous || statement.is_public();
+            if evaluation.reads_history() && is_public() && !statement.publishes_history() {
+                continue;
+            }
             let relation = statement.principals().and_then(|list| list.grant_to(request.principal));
             if let Some(relation) = relation {
                 self.add(
@@ -81,8 +85,11 @@ impl<'a> Grants<'a> {
         if needed == Permission::Write && replaces_others_object(request.principal, bucket) {
             return;
         }
+        // The ACL of a past version has already been narrowed to the bucket's account (snapshots 5).
+        let ignores_public = bucket.public_access.ignore_public_acls
+            || matches!(of, AclOf::Bucket) && evaluation.reads_history();
         for grant in acl.into_iter().flat_map(Acl::grants) {
-            let is_ignored = bucket.public_access.ignore_public_acls && grant.grantee.is_public();
+            let is_ignored = ignores_public && grant.grantee.is_public();
             if grant.permission.covers(needed) && !is_ignored {
                 let relation = relation(grant, request.principal);
                 relation.into_iter().for_each(|relation| self.add(relation, Reason::Acl(grant)));

@@ -19,6 +19,7 @@ use crate::ownership::{ObjectOwnership, PublicAccessBlock};
 use crate::policy::{Policy, Statement};
 use crate::principal::Principal;
 use crate::resource::Resource;
+use crate::surface::Surface;
 use evaluation::Evaluation;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -54,6 +55,8 @@ pub struct Policies<'a> {
     pub service_key: Option<&'a Attached>,
     /// What the bucket says; `None` if the resource is in no bucket.
     pub bucket: Option<&'a BucketAccess<'a>>,
+    /// How the request reaches the bucket, which decides how strictly all of these are read.
+    pub surface: Surface,
 }
 
 /// A policy and the name by which people know it.
@@ -117,7 +120,9 @@ impl Policies<'_> {
     /// Whether the decision on an action may depend on a condition key. What is expensive to know, such as an object's tags,
     /// need not be looked up otherwise.
     pub fn ask_for(&self, key: KeyName, action: Action) -> bool {
-        self.statements().any(|statement| statement.keys().contains(&key) && statement.covers(action))
+        self.statements().filter(|statement| statement.keys().contains(&key)).any(|statement| {
+            statement.covers(action) || statement.denied_plain_actions(action, self.surface).next().is_some()
+        })
     }
 
     pub(crate) fn statements(&self) -> impl Iterator<Item = &Statement> {

@@ -7,6 +7,7 @@ use super::{Effect, Listing, Policy, PolicyKind, PrincipalName, Statement};
 use crate::action::{Action, ActionSet, Scope, names_amazon_only_action};
 use crate::condition::{Condition, Key, KeyName};
 use crate::context::Keys;
+use crate::surface::PUBLISH_HISTORY;
 
 /// An identity provider that issues tokens to all its customers under one URL, and for any audience.
 struct SharedProvider {
@@ -110,6 +111,18 @@ impl Statement {
             let named = ActionSet::named(name);
             let needed: Vec<Scope> = scopes(|action| named.contains(action)).collect();
             match needed.iter().find(|scope| **scope != Scope::Account).or(needed.first()) {
+                None if name.eq_ignore_ascii_case(PUBLISH_HISTORY) => {
+                    let extends = |action: &Action| {
+                        action.reads_history()
+                            && self.covers(*action)
+                            && action.scope().is_some_and(|scope| reached.contains(&scope))
+                    };
+                    if !self.publishes_history() || !Action::ALL.iter().any(extends) {
+                        let remedy =
+                            "belongs in an Allow of `s3:GetObjectVersion` or `s3:ListBucketVersions`";
+                        return Err(Problem::Inapplicable(name.clone(), remedy.to_owned()));
+                    }
+                }
                 None if names_amazon_only_action(name) => {}
                 None => return Err(Problem::UnknownAction(name.clone())),
                 Some(_) if needed.iter().any(|scope| reached.contains(scope)) => {}

@@ -22,6 +22,7 @@ use crate::condition::{Condition, Key, KeyName};
 use crate::context::Keys;
 use crate::pattern::Variables;
 use crate::principal::UniqueId;
+use crate::surface::{PUBLISH_HISTORY, Reach, Surface, VERSIONED};
 use principals::Principals;
 
 /// A policy.
@@ -117,10 +118,18 @@ impl Policy {
     /// Whether a bucket policy lets the public in: an `Allow` is for everybody, and no condition asks for a known principal or
     /// a known source.
     pub fn is_public(&self) -> bool {
-        self.statements.iter().any(|statement| {
-            statement.effect == Effect::Allow
-                && statement.principals.as_ref().is_some_and(Principals::is_for_everybody)
-                && !statement.conditions.iter().any(Condition::pins_requester)
+        self.statements.iter().any(Statement::is_public)
+    }
+
+    /// The plain actions that it denies without denying their versioned counterparts alike, each with that counterpart. S3
+    /// requests that name a version pass such a Deny.
+    pub fn version_gaps(&self) -> impl Iterator<Item = (Action, Action)> {
+        let denials = || self.statements.iter().filter(|statement| statement.effect == Effect::Deny);
+        VERSIONED.into_iter().filter(move |(_, versioned)| {
+            denials().any(|denial| {
+                denial.denied_plain_actions(*versioned, Surface::Tool).next().is_some()
+                    && !denials().any(|other| other.covers(*versioned) && other.applies_wherever(denial))
+            })
         })
     }
 
@@ -132,7 +141,15 @@ impl Policy {
 
     /// Actions that nothing here ever does, as policies made for AWS may name them. They are worth a warning.
     pub fn unknown_actions(&self) -> impl Iterator<Item = &str> {
-        let names = self.statements.iter().flat_map(|statement| &statement.actions.names);
+        let names = self.statements.iter().flat_map(|statement| {
+            // Only a bucket's policy can publish.
+            let publishes = statement.principals.is_some() && statement.publishes_history();
+            statement
+                .actions
+                .names
+                .iter()
+                .filter(move |name| !(publishes && name.eq_ignore_ascii_case(PUBLISH_HISTORY)))
+        });
         names.filter(|name| ActionSet::named(name).is_empty()).map(String::as_str)
     }
 
@@ -181,10 +198,45 @@ impl Statement {
         self.actions.listing.includes(self.actions.listed.contains(action))
     }
 
+    /// Whether it lets the public in; see [`Policy::is_public`].
+    pub(crate) fn is_public(&self) -> bool {
+        self.effect == Effect::Allow
+            && self.principals.as_ref().is_some_and(Principals::is_for_everybody)
+            && !self.conditions.iter().any(Condition::pins_requester)
+    }
+
+    pub(crate) fn publishes_history(&self) -> bool {
+        self.effect == Effect::Allow && self.lists(PUBLISH_HISTORY)
+    }
+
+    /// The plain actions of `action` that it denies. None if its `NotAction` exempts `action` itself.
+    pub(crate) fn denied_plain_actions(
+        &self,
+        action: Action,
+        surface: Surface,
+    ) -> impl Iterator<Item = (Action, Reach)> {
+        let binds =
+            self.effect == Effect::Deny && (self.actions.listing == Listing::Listed || self.covers(action));
+        surface.plain_actions(action).filter(move |(plain, _)| binds && self.covers(*plain))
+    }
+
+    /// Whether its resources and conditions evidently match every request that another statement's do.
+    fn applies_wherever(&self, other: &Statement) -> bool {
+        let is_everything = |resources: &Resources| {
+            resources.listing == Listing::Listed && resources.patterns.iter().any(|(text, _)| text == "*")
+        };
+        (self.resources == other.resources || self.resources.as_ref().is_some_and(is_everything))
+            && self.conditions.iter().all(|condition| other.conditions.contains(condition))
+    }
+
     /// Whether it lists an action without a wildcard.
     pub(crate) fn names(&self, action: Action) -> bool {
+        self.lists(action.text())
+    }
+
+    fn lists(&self, action: &str) -> bool {
         self.actions.listing == Listing::Listed
-            && self.actions.names.iter().any(|name| name.eq_ignore_ascii_case(action.text()))
+            && self.actions.names.iter().any(|name| name.eq_ignore_ascii_case(action))
     }
 
     /// Whether it applies to an action on a resource that it covers, whoever asks.
@@ -199,7 +251,13 @@ impl Statement {
 
     /// The same for the objects whose ARNs begin with `start`, of which `wanted` are to be allowed. For some, an `Allow` counts if
     /// it covers any of them, and a `Deny` if it covers all. For all, it is the other way round.
-    pub(crate) fn applies_to_prefix(&self, start: &ArnParts<'_>, wanted: Share, keys: &Keys<'_>) -> bool {
+    pub(crate) fn applies_to_prefix(
+        &self,
+        action: Action,
+        start: &ArnParts<'_>,
+        wanted: Share,
+        keys: &Keys<'_>,
+    ) -> bool {
         let includes = |resources: &Resources| {
             let share = match (self.effect, resources.listing, wanted) {
                 (Effect::Allow, Listing::Listed, _) | (Effect::Deny, Listing::Others, _) => wanted,
@@ -210,8 +268,14 @@ impl Statement {
                 resources.patterns.iter().any(|(_, pattern)| pattern.matches_from(start, share, keys));
             resources.listing.includes(is_listed)
         };
-        self.resources.as_ref().is_none_or(includes)
-            && self.conditions.iter().all(|condition| condition.holds(keys, self.effect))
+        let holds = |condition: &Condition| match (action, condition.key.name()) {
+            // Tags differ between objects, so such a condition holds for some of them but not for all.
+            (Action::GetObject | Action::GetObjectVersion, KeyName::ExistingObjectTag) => {
+                matches!((self.effect, wanted), (Effect::Allow, Share::Some) | (Effect::Deny, Share::All))
+            }
+            _ => condition.holds(keys, self.effect),
+        };
+        self.resources.as_ref().is_none_or(includes) && self.conditions.iter().all(holds)
     }
 
     pub(crate) fn principals(&self) -> Option<&Principals> {

@@ -135,6 +135,7 @@ fn answer(row: &Row<'_>) -> Result<(&'static str, String), MalformedPolicy> {
         boundary: boundary.first(),
         session: &session,
         service_key: service_key.first(),
+        surface: Surface::S3,
         bucket: Some(&access),
     };
 

@@ -11,3 +11,4 @@ mod prefixes;
 mod properties;
 mod queues;
 mod reasons;
+mod surfaces;

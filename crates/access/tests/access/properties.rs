@@ -127,6 +127,7 @@ impl World {
             boundary: boundary.first(),
             session: &session,
             service_key: service_key.first(),
+            surface: Surface::S3,
             bucket: Some(&bucket),
         };
         decide(&request, &policies).verdict

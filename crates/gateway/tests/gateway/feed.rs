@@ -256,10 +256,15 @@ async fn only_a_manager_sees_and_changes_the_readers_of_others() {
 
 // changes 4, 14; access 19
 #[tokio::test]
-async fn a_public_bucket_lets_strangers_read_its_feed_but_not_open_it() {
+async fn a_published_history_lets_strangers_read_the_feed_but_not_open_it() {
     let (world, _) = followed().await;
     bucket_policy(&world, "Allow").await;
     put(&world, "key").await;
+    world.get("/bucket?esker-changes=").send_anonymously().await.expect(403);
+    let policy = json!({ "Statement": {
+        "Effect": "Allow", "Principal": "*", "Action": ["*", "s3:PublishHistory"], "Resource": "arn:aws:s3:::bucket",
+    } });
+    world.configure("/bucket?policy=", policy.to_string()).send().await.expect(204);
     let (changes, _) = page(world.get("/bucket?esker-changes=").send_anonymously().await);
     assert_eq!((keys(&changes), &changes[0].author, &changes[0].request_id), (vec!["key"], &None, &None));
     for (method, query) in [

@@ -72,6 +72,7 @@ impl Caller {
             session: &self.session,
             service_key: self.service_key.as_ref(),
             bucket,
+            ..Policies::default()
         }
     }
 }

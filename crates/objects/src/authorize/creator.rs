@@ -7,7 +7,7 @@ use super::existing::Seen;
 use super::{Actor, Allowed, Identity, Knowledge, Scheme, Sender, SignedBy, TlsVersion};
 use crate::handle::Objects;
 use bytes::Bytes;
-use esker_access::{AuthType, Operation as Row, SignatureVersion};
+use esker_access::{AuthType, Operation as Row, SignatureVersion, Surface};
 use esker_iam::{Caller, Signer};
 use esker_s3::request::Request;
 use esker_s3::{ErrorCode, S3Error};
@@ -197,6 +197,7 @@ impl Delegate<'_> {
             source_ip: creator.source_ip,
             is_secure: creator.is_secure,
             signature: Some(signature),
+            surface: Surface::Tool,
             knowledge: Knowledge::Current,
             request_id: None,
             has_begun_upload: false,

@@ -83,7 +83,7 @@ impl Sender<'_> {
             Owner::Bucket(bucket) => Some(bucket.as_policies()),
             Owner::Caller | Owner::Cluster => None,
         };
-        let policies = self.caller.policies(bucket.as_ref());
+        let policies = self.policies(bucket.as_ref());
         keys.iter().any(|key| policies.ask_for(*key, need.action))
     }
 

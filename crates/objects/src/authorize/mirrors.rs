@@ -4,7 +4,7 @@ use super::operations::{Removes, names_version};
 use super::{Allowed, Need, Owner, Sender};
 use crate::bucket_access::BucketAccess;
 use crate::refusal::{bucket_is_mirror, mirror_filling};
-use esker_access::{Action, Operation as Row, Resource};
+use esker_access::{Action, Operation as Row, Resource, Surface};
 use esker_index::records::Role;
 use esker_s3::S3Error;
 use esker_types::BucketName;
@@ -27,9 +27,10 @@ impl Sender<'_> {
         let always = [Action::DeleteObjectVersion, Action::PutObject, Action::PutObjectAcl];
         let under_lock =
             [Action::BypassGovernanceRetention, Action::PutObjectRetention, Action::PutObjectLegalHold];
+        let sender = self.again().on(Surface::Tool);
         for action in always.into_iter().chain(under_lock.into_iter().filter(|_| has_lock)) {
             let need = Need::new(action, Resource::AllObjects(bucket.name.as_str()), Owner::Bucket(bucket));
-            self.decide(&need, Removes::Never, &|context| context)?;
+            sender.decide(&need, Removes::Never, &|context| context)?;
         }
         Ok(())
     }

@@ -20,6 +20,7 @@ mod origin;
 mod readers;
 mod rights;
 mod sender;
+mod surface;
 mod targets;
 mod upload_steps;
 mod uploads;
@@ -114,6 +115,7 @@ impl<'a> Sender<'a> {
     pub async fn authorize(mut self, request: &Request, headers: &HeaderMap) -> Result<Allowed<'a>, S3Error> {
         let facts = request.operation.facts();
         let row = operations::row(&request.operation);
+        self = self.on(surface::of_request(request, row));
         let asked = operations::asked(&request.operation, request.at, headers);
         let of_bucket = facts.bucket.filter(|_| row != Row::CreateBucket);
         let bucket = self.bucket(of_bucket, request.expected_bucket_owner.as_deref()).await;
@@ -141,7 +143,10 @@ impl<'a> Sender<'a> {
         for need in row.needs(&asked).iter().filter(|need| need.on != On::Role) {
             let on = need.on;
             let (resource, bucket) = match (on, facts.bucket, facts.key, facts.source) {
-                (On::Bucket, Some(name), _, _) => (Resource::Bucket(name.as_str()), bucket.as_deref()),
+                (On::Bucket, Some(name), _, _) => {
+                    let erased = surface::erased_key(&request.operation).map(|key| object(name, key));
+                    (erased.unwrap_or(Resource::Bucket(name.as_str())), bucket.as_deref())
+                }
                 (On::Object, Some(name), Some(key), _) => (object(name, key), bucket.as_deref()),
                 (On::Source, _, _, Some(from)) => (object(&from.bucket, &from.key), source.as_deref()),
                 _ => (Resource::Whole, None),
@@ -258,7 +263,7 @@ impl<'a> Sender<'a> {
             Owner::Caller => (self.caller.principal.account(), None),
             Owner::Cluster => (Some(first), None),
         };
-        let policies = self.caller.policies(bucket.as_ref());
+        let policies = self.policies(bucket.as_ref());
         let make = || {
             let circumstances = self.circumstances(owner.unwrap_or(first).id);
             let context = specific(Context::for_policies(&circumstances, &policies));
@@ -303,7 +308,7 @@ impl<'a> Sender<'a> {
     /// Whether a decision may depend on an object's tags.
     fn asks_for_tags(&self, action: Action, bucket: &BucketAccess) -> bool {
         let bucket = bucket.as_policies();
-        self.caller.policies(Some(&bucket)).ask_for(KeyName::ExistingObjectTag, action)
+        self.policies(Some(&bucket)).ask_for(KeyName::ExistingObjectTag, action)
     }
 
     /// Strangers learn by which region to sign (s3-rules 34).

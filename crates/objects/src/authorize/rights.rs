@@ -6,7 +6,7 @@ use super::operations::Removes;
 use super::{Actor, Authenticated, Need, Owner, Sender, is_read};
 use crate::bucket_access::BucketAccess;
 use crate::handle::Objects;
-use esker_access::{Action, Context, EntityArn, EntityKind, KeyName, Resource};
+use esker_access::{Action, Context, EntityArn, EntityKind, KeyName, Resource, Surface};
 use esker_s3::ErrorCode;
 use esker_s3::bucket_encryption::CustomerKeys;
 use esker_types::{BucketName, Timestamp};
@@ -111,6 +111,7 @@ impl Rights {
             self.actor.scheme,
             Some(&self.signed),
         )
+        .on(Surface::Tool)
     }
 
     fn allows(&self, need: &Need<'_>, specific: &dyn Fn(Context) -> Context) -> bool {
@@ -158,13 +159,19 @@ impl BucketRights<'_> {
             );
             bucket.encryption.customer_keys == CustomerKeys::Blocked
                 && !self.depends_on_request(action, bucket)
-                && self.rights.allows(&need, &|context| context)
+                && self
+                    .rights
+                    .sender()
+                    .on(Surface::History)
+                    .decide(&need, Removes::Never, &|context| context)
+                    .is_ok()
         })
     }
 
     fn depends_on_request(&self, action: Action, bucket: &BucketAccess) -> bool {
         let of_bucket = bucket.as_policies();
-        let policies = self.rights.signed.caller.policies(Some(&of_bucket));
+        let sender = self.rights.sender();
+        let policies = sender.policies(Some(&of_bucket));
         bucket.has_acls() || OF_SINGLE_REQUESTS.into_iter().any(|key| policies.ask_for(key, action))
     }
 

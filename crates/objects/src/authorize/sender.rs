@@ -1,9 +1,9 @@
 //! Who sent a request, and under which circumstances.
 
 use super::existing::Seen;
-use super::{Authenticated, Scheme, SignedBy};
+use super::{Authenticated, Scheme, SignedBy, surface};
 use crate::handle::Objects;
-use esker_access::Principal;
+use esker_access::{Principal, Surface};
 use esker_iam::Caller;
 use esker_s3::request::RequestHead;
 use esker_types::Timestamp;
@@ -31,6 +31,7 @@ pub struct Sender<'a> {
     pub(super) is_secure: bool,
     /// None: nobody signed.
     pub(super) signature: Option<SignedBy>,
+    pub(super) surface: Surface,
     /// Whether the decision may rest on a cached bucket configuration.
     pub knowledge: Knowledge,
     /// The id that the reply carries; none for jobs.
@@ -60,6 +61,7 @@ impl<'a> Sender<'a> {
             source_ip,
             is_secure: scheme == Scheme::Https,
             signature: signed.map(|signed| signed.signed),
+            surface: surface::of_origin(head),
             knowledge: Knowledge::Current,
             request_id: None,
             has_begun_upload: false,
