@@ -4,10 +4,11 @@ use super::{grants, spelling};
 use crate::format::table;
 use crate::report::Report;
 use crate::{Error, terminal};
-use esker_access::{Action, BucketGrant, canned};
+use esker_access::{Action, BucketGrant, Policy, PolicyKind, canned};
 use esker_client::{Client, Fields as _, text_file};
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::printable::printable;
+use esker_s3::request::view::SEPARATOR;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -94,11 +95,23 @@ pub(super) async fn add(
         }
         Err(error) => return Err(error.into()),
     };
-    for warning in spelling::warnings(&text) {
+    for warning in spelling::warnings(&text).into_iter().chain(gap_warnings(&text)) {
         terminal::note(&format!("esker: warning: {warning}"));
     }
     let text = format!("policy {name} is {}\n", if is_new { "added" } else { "replaced" });
     Ok(Report::new(text, &json!({ "policy": name, "arn": arn, "added": is_new })))
+}
+
+/// A warning for each action that the policy's Deny statements leave open.
+fn gap_warnings(document: &str) -> Vec<String> {
+    let Ok(policy) = Policy::parse(document, PolicyKind::Managed) else { return Vec::new() };
+    let warning = |(plain, versioned): (Action, Action)| {
+        let (plain, versioned) = (plain.text(), versioned.text());
+        format!(
+            "the Deny of {plain} does not stop S3 requests for versions; to stop those, deny {versioned} too"
+        )
+    };
+    policy.version_gaps().map(warning).collect()
 }
 
 /// Adds a version and makes it the default. The oldest other version goes only if there is no room.
@@ -216,7 +229,9 @@ pub(super) async fn explain(
         ("ActionNames.member.1", &action),
         ("ResourceArns.member.1", &resource),
     ];
-    let bucket = resource.strip_prefix("arn:aws:s3:::").and_then(|name| name.split('/').next());
+    let bucket = resource
+        .strip_prefix("arn:aws:s3:::")
+        .and_then(|name| name.split('/').next()?.split(SEPARATOR).next());
     let (policy, is_hidden) = match bucket {
         None => (None, false),
         Some(bucket) => match client.configuration(bucket, "policy").await.map_err(Error::from) {
@@ -244,12 +259,18 @@ pub(super) async fn explain(
         "explicitDeny" => format!("{user} may not do {action} on {resource}: {policy} denies it\n"),
         _ => format!("{user} may not do {action} on {resource}: no policy allows it\n"),
     };
+    let still_allowed = result.optional("EskerStillAllowed");
+    if let Some(open) = &still_allowed {
+        text += &format!(
+            "{open} is still allowed: S3 requests for versions succeed, also for the current one.\n"
+        );
+    }
     if is_hidden {
         text += "The bucket's own policy can't be read, and may say otherwise.\n";
     }
     let document = json!({
         "user": user, "action": action, "resource": resource, "allowed": decision == "allowed", "decision": decision,
-        "policy": source, "bucketPolicyHidden": is_hidden,
+        "policy": source, "bucketPolicyHidden": is_hidden, "stillAllowed": still_allowed,
     });
     Ok(Report::new(text, &document))
 }

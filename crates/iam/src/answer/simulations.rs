@@ -9,9 +9,10 @@ use crate::rows::Entity;
 use crate::session::RoleSession;
 use esker_access::{
     Account, AccountId, Action, Attached, BucketAccess, Circumstances, Context, Decision, EntityArn,
-    EntityKind, Key, KeyName, Policy, PolicyKind, Principal, Reason, Resource, Source, UniqueId, User,
-    Verdict, decide,
+    EntityKind, Key, KeyName, Policies, Policy, PolicyKind, Principal, Reason, Resource, Source, Surface,
+    UniqueId, User, Verdict, decide,
 };
+use esker_s3::request::view::SEPARATOR;
 use std::sync::Arc;
 
 /// Most pairs of an action and a resource.
@@ -103,25 +104,47 @@ fn simulate(request: &Request<'_>, mut caller: Caller) -> Result<Reply, ApiError
             return refuse(ErrorCode::InvalidInput, format!("There is no action {name} here."));
         };
         let entity = EntityArn::parse(resource);
-        let parsed = parse(resource, entity.as_ref())?;
+        let (needed, parsed, surface) = resolve_view(action, parse(resource, entity.as_ref())?)?;
         let policy = bucket_policy(request, parsed)?;
         let bucket = BucketAccess { policy: policy.as_ref(), ..BucketAccess::default() };
-        let decision = decide(
-            &esker_access::Request {
-                principal: &caller.principal,
-                action,
-                resource: parsed,
-                owner: &owner.canonical,
-                context: &context,
-                removes_version,
-            },
-            &caller.policies(Some(&bucket)),
-        );
-        results.push(describe(action, resource, &decision));
+        let question = esker_access::Request {
+            principal: &caller.principal,
+            action: needed,
+            resource: parsed,
+            owner: &owner.canonical,
+            context: &context,
+            removes_version,
+        };
+        let policies = caller.policies(Some(&bucket));
+        let decision = decide(&question, &Policies { surface, ..policies });
+        let still_allowed = action.versioned().filter(|&action| {
+            !decision.is_allowed()
+                && decide(&esker_access::Request { action, ..question }, &policies).is_allowed()
+        });
+        let mut result = describe(action, resource, &decision);
+        result.extend(still_allowed.map(|action| text("EskerStillAllowed", action.text())));
+        results.push(result);
     }
     let mut result = vec![list_of("EvaluationResults", results)];
     result.extend(end);
     Ok(Reply::new(result))
+}
+
+/// What a real request would be decided on. For a view, that is the versioned action on the view's bucket.
+fn resolve_view(
+    action: Action,
+    mut resource: Resource<'_>,
+) -> Result<(Action, Resource<'_>, Surface), ApiError> {
+    let (Resource::Bucket(name) | Resource::Object { bucket: name, .. }) = &mut resource else {
+        return Ok((action, resource, Surface::S3));
+    };
+    let Some((bucket, _)) = name.split_once(SEPARATOR) else { return Ok((action, resource, Surface::S3)) };
+    if !action.is_s3_read() {
+        let message = format!("{name} is a view, which can only be read. Ask about the bucket {bucket}.");
+        return refuse(ErrorCode::InvalidInput, message);
+    }
+    *name = bucket;
+    Ok((action.versioned().unwrap_or(action), resource, Surface::History))
 }
 
 /// The policy that the resource's bucket is said to have.

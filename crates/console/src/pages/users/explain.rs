@@ -5,6 +5,7 @@ use crate::failure::Result;
 use crate::store::Fields as _;
 use crate::view::{card, hidden, layout};
 use esker_access::Action;
+use esker_s3::request::view::SEPARATOR;
 use esker_s3::xml::Element;
 use esker_types::BucketName;
 use maud::{Markup, html};
@@ -53,7 +54,7 @@ async fn answer(cx: &Context<'_>, who: &str) -> Result<Markup> {
     };
     let bucket = resource
         .strip_prefix(S3_ARN)
-        .and_then(|name| name.split('/').next())
+        .and_then(|name| name.split('/').next()?.split(SEPARATOR).next())
         .filter(|name| BucketName::parse(name).is_ok());
     let policy = match bucket {
         Some(bucket) => cx.store.configuration(bucket, "policy").await,
@@ -83,6 +84,9 @@ async fn answer(cx: &Context<'_>, who: &str) -> Result<Markup> {
             p {
                 strong { (verdict) }
                 (result.field("EskerReason").replace("identity-based ", "").replace("arn:aws:iam::aws:policy/", "")) (verb)
+                @if let Some(open) = result.optional("EskerStillAllowed") {
+                    " " (open) " is still allowed: S3 requests for versions succeed, also for the current one."
+                }
                 @if let Err(failure) = &policy { " The bucket’s own policy was not considered: " (failure.message) }
             }
         }
