@@ -10,6 +10,15 @@ use serde_json::{Map, Value, json};
 /// Names the statement that is added and removed.
 const SID: &str = "EskerPublish";
 
+/// What [`Client::unpublish`] left in place.
+#[derive(Clone, Debug)]
+pub struct Unpublished {
+    /// Whether the bucket still has a policy.
+    pub has_policy: bool,
+    /// The statements that keep it public, each by its `Sid` or its number.
+    pub public_statements: Vec<String>,
+}
+
 /// Which of the blocks are on.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Block {
@@ -57,15 +66,17 @@ impl Client {
         Ok(is_public_by_hand(&self.policy_to_edit(bucket).await?, bucket))
     }
 
-    /// Ends what [`Client::publish`] did. Returns whether the bucket still has a policy, which may let the public in.
-    pub async fn unpublish(&self, bucket: &str) -> Result<bool, Error> {
-        let rest = without_public(&self.policy_to_edit(bucket).await?);
-        self.configure(bucket, "policy", rest.clone()).await?;
+    /// Ends what [`Client::publish`] did, and blocks public access unless other statements grant it.
+    pub async fn unpublish(&self, bucket: &str) -> Result<Unpublished, Error> {
+        let policy = self.policy_to_edit(bucket).await?;
+        let (rest, public_statements) = (without_public(&policy), public_statements(&policy, bucket));
+        let has_policy = rest.is_some();
+        self.configure(bucket, "policy", rest).await?;
         // A policy of the operator's own may let the public in on purpose, and is refused by a closed block.
-        if rest.is_none() {
+        if public_statements.is_empty() {
             self.configure(bucket, "publicAccessBlock", Some(Block::Closed.document())).await?;
         }
-        Ok(rest.is_some())
+        Ok(Unpublished { has_policy, public_statements })
     }
 
     async fn policy_to_edit(&self, bucket: &str) -> Result<Value, Error> {
@@ -113,11 +124,21 @@ fn without_public(policy: &Value) -> Option<String> {
     Some(others(policy)).filter(|rest| !rest.is_empty()).map(|rest| with_statements(policy, rest))
 }
 
-/// A policy that can't be parsed may be public.
 fn is_public_by_hand(policy: &Value, bucket: &str) -> bool {
-    let is_public =
-        |text: String| Policy::parse(&text, PolicyKind::Bucket(bucket)).ok().is_none_or(|it| it.is_public());
-    without_public(policy).is_some_and(is_public)
+    !public_statements(policy, bucket).is_empty()
+}
+
+/// Names the public statements besides the one that publishes. One that can't be parsed may be public.
+fn public_statements(policy: &Value, bucket: &str) -> Vec<String> {
+    let is_public = |(_, statement): &(usize, Value)| {
+        let alone = with_statements(policy, vec![statement.clone()]);
+        Policy::parse(&alone, PolicyKind::Bucket(bucket)).ok().is_none_or(|it| it.is_public())
+    };
+    let name = |(number, statement): (usize, Value)| match statement["Sid"].as_str() {
+        None | Some("") => format!("number {number}"),
+        Some(sid) => sid.to_owned(),
+    };
+    (1..).zip(others(policy)).filter(is_public).map(name).collect()
 }
 
 #[cfg(test)]

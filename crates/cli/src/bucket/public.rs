@@ -3,7 +3,8 @@
 use crate::Error;
 use crate::location::Location;
 use crate::report::Report;
-use esker_client::Client;
+use esker_client::{Client, Unpublished};
+use esker_s3::printable::printable;
 use serde_json::json;
 
 pub(super) async fn publish(
@@ -25,8 +26,17 @@ pub(super) async fn publish(
 }
 
 pub(super) async fn unpublish(client: &Client, bucket: &str) -> Result<Report, Error> {
-    let has_policy = client.unpublish(bucket).await?;
-    let caveat = if has_policy { ", unless the rest of its policy says so" } else { "" };
-    let document = json!({ "bucket": bucket, "published": false, "hasPolicy": has_policy });
-    Ok(Report::new(format!("{bucket} is no longer public{caveat}\n"), &document))
+    let Unpublished { has_policy, public_statements } = client.unpublish(bucket).await?;
+    let is_public = !public_statements.is_empty();
+    let document = json!({
+        "bucket": bucket, "published": is_public, "hasPolicy": has_policy, "publicStatements": public_statements,
+    });
+    if !is_public {
+        return Ok(Report::new(format!("{bucket} is no longer public\n"), &document));
+    }
+    Ok(Report::new("", &document).failing(Error::Failed(format!(
+        "{bucket} is still public through these statements of its policy: {}\n\
+         remove them with `aws s3api put-bucket-policy` or `delete-bucket-policy`, and repeat this command",
+        printable(&public_statements.join(", "))
+    ))))
 }

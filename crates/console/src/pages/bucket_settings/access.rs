@@ -113,12 +113,13 @@ pub(super) fn cors_document(text: &str) -> Result<String> {
 pub(super) async fn change_public(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     let (bucket, client) = (cx.params.bucket()?, &cx.store.client);
     if action == "unpublish" {
-        client.unpublish(bucket).await?;
-        return match client.is_public_by_hand(bucket).await? {
-            true => Err(Failure::invalid(
-                "The bucket’s policy still has a statement for the public, which was written by hand. Edit the policy.",
-            )),
-            false => Ok(Outcome::done("The bucket is private.")),
+        let public = client.unpublish(bucket).await?.public_statements;
+        return match public.is_empty() {
+            false => Err(Failure::invalid(format!(
+                "The bucket’s policy still has a statement for the public, which was written by hand: {}. Edit the policy.",
+                public.join(", ")
+            ))),
+            true => Ok(Outcome::done("The bucket is private.")),
         };
     }
     // Publishing lifts the block, and with it more than the dialog promised.
