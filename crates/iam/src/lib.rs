@@ -12,6 +12,7 @@
 //! **Architecture Invariant:** no IO, no clock, no `async`, no randomness. Time and random bytes are arguments.
 
 mod answer;
+mod author;
 mod authorize;
 mod call;
 mod context;
@@ -36,6 +37,7 @@ mod tests;
 mod totp;
 
 pub use answer::answer;
+pub use author::author_row;
 pub use call::{Call, Service};
 pub use context::{CallContext, Entropy};
 pub use directory::{AccessKey, Caller, Directory};

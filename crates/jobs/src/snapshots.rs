@@ -9,11 +9,12 @@ use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ChangeSnapshots, DiscardFork, ReleaseKept, RemoveBucket, SnapshotChange};
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
-use esker_index::query::{SnapshotStatus, SurveySnapshots};
+use esker_index::query::{ListIdentities, SnapshotStatus, SurveySnapshots};
+use esker_objects::authorize::author_row;
 use esker_rpc::Proposer;
 use esker_s3::times::format_amz_date;
 use esker_types::{BucketId, FormatLevel, GroupId, SnapshotName, Timestamp};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -37,6 +38,8 @@ struct Survey {
     paused: u64,
     /// The schedules whose snapshot was refused.
     failing: BTreeSet<(BucketId, SnapshotName)>,
+    /// For the author of each schedule that was due, whether it has been removed.
+    authors: BTreeMap<String, bool>,
 }
 
 #[async_trait]
@@ -109,8 +112,10 @@ impl Snapshots {
         survey.kept_bytes += status.summary.kept.bytes;
         for (schedule, record) in &status.schedules {
             let due = record.open_slot(now).and_then(|slot| Some((slot, name_of(*schedule, slot)?)));
+            let is_paused =
+                record.is_paused || due.is_some() && self.is_removed(record.author.as_deref(), survey).await;
             let outcome = match due {
-                _ if record.is_paused => {
+                _ if is_paused => {
                     survey.paused += 1;
                     continue;
                 }
@@ -135,6 +140,33 @@ impl Snapshots {
         while may_expire && self.change(bucket, SnapshotChange::Expire).await? == Ok(Done::Step(Step::More)) {
         }
         Ok(may_expire || status.summary.has_backlog())
+    }
+
+    /// Whether a schedule's author has been removed. If group 0 can't tell, the snapshot is taken: a missed one can't be made up.
+    async fn is_removed(&self, author: Option<&str>, survey: &mut Survey) -> bool {
+        // Below this level nobody could take the schedule over.
+        let author = author.filter(|_| self.proposer.level(self.group) >= FormatLevel::Six);
+        let Some(row) = author.and_then(author_row) else { return false };
+        let is_removed = match (survey.authors.get(&row), self.survey.authors.get(&row)) {
+            (Some(known), _) => *known,
+            // Ids are never reused.
+            (None, Some(true)) => true,
+            (None, _) => {
+                // The page begins just before the row, whose name is ASCII.
+                let query = ListIdentities { after: Some(row[..row.len() - 1].to_owned()) };
+                let page = self.proposer.ask(GroupId::DIRECTORY, query).await;
+                let is_removed = page.is_ok_and(|page| page.entries.iter().all(|(name, _)| *name != row));
+                if is_removed {
+                    tracing::warn!(
+                        author,
+                        "the snapshot schedules of a removed user or role are paused until they are set again"
+                    );
+                }
+                is_removed
+            }
+        };
+        survey.authors.insert(row, is_removed);
+        is_removed
     }
 
     /// Removes a fork and frees its name. The job for unfinished buckets purges the rest, and repeats this after a crash.

@@ -6,6 +6,7 @@ mod disabled;
 mod grants;
 mod groups;
 mod keys;
+mod leftovers;
 mod mfa;
 mod policies;
 mod spelling;

@@ -69,7 +69,9 @@ impl Store {
 
     async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if request.method() == Method::GET {
-            assert!(matches!(request.uri().query(), Some("policy" | "location")), "{}", request.uri());
+            let is_expected =
+                request.uri().path() == "/" || matches!(request.uri().query(), Some("policy" | "location"));
+            assert!(is_expected, "{}", request.uri());
             return Response::builder().status(404).body(Full::default()).expect("a response");
         }
         let scope = request.headers()["authorization"].to_str().expect("ASCII").to_owned();

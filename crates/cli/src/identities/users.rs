@@ -1,6 +1,7 @@
 //! `esker user`
 
 use super::disabled::{DISABLED, DisabledUsers};
+use super::leftovers::Leftovers;
 use super::policies::{self, Chosen};
 use super::{WantedPolicy, grants, keys};
 use crate::format::{or_none, table};
@@ -155,10 +156,15 @@ pub(super) async fn enable(client: &Client, name: &str) -> Result<Report, Error>
     Ok(Report::new(format!("user {name} is enabled\n"), &json!({ "user": name, "disabled": false })))
 }
 
-/// Shows the keys that would be destroyed, and asks.
+/// Shows the keys that would be destroyed and the work that would stay, and asks.
 pub(super) async fn confirm_removal(client: &Client, name: &str) -> Result<(), Error> {
     let (keys, _) = keys::describe(&keys::of(client, name).await?, None);
-    let agreed = terminal::confirm(&keys, &format!("Remove the user {name} and these keys for good?"))?;
+    let user = client.iam("GetUser", &[("UserName", name)]).await.ok();
+    let leftovers = Leftovers::of(client, user.as_ref()).await;
+    let agreed = terminal::confirm(
+        &(keys + &leftovers.text()),
+        &format!("Remove the user {name} and these keys for good?"),
+    )?;
     agreed
         .then_some(())
         .ok_or_else(|| Error::Usage(format!("nothing was removed; esker user disable {name} can be undone")))
@@ -166,6 +172,7 @@ pub(super) async fn confirm_removal(client: &Client, name: &str) -> Result<(), E
 
 /// Removes a user and all that belongs to it, in one commit if the store can.
 pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error> {
+    let user = client.iam("GetUser", &[("UserName", name)]).await.ok();
     match client.iam("DeleteUser", &[("UserName", name), ("Cascade", "true")]).await {
         Ok(_) => {}
         Err(error) if error.is("InvalidInput") && error.to_string().contains("Cascade") => {
@@ -173,9 +180,14 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error>
         }
         Err(error) => return Err(error.into()),
     }
+    // Only now, so that the search does not delay the revocation.
+    let leftovers = Leftovers::of(client, user.as_ref()).await;
+    if let Some(warning) = leftovers.warning() {
+        terminal::note(&format!("esker: warning: {warning}"));
+    }
     Ok(Report::new(
-        format!("user {name} and all keys are removed\n"),
-        &json!({ "user": name, "removed": true }),
+        format!("user {name} and all keys are removed\n{}", leftovers.text()),
+        &json!({ "user": name, "removed": true, "stays": leftovers.found, "unchecked": leftovers.unchecked }),
     ))
 }
 

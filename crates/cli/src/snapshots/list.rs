@@ -103,7 +103,7 @@ pub(super) fn render(location: &Location, listed: &Snapshots) -> String {
 }
 
 fn schedules(schedules: &[Schedule]) -> String {
-    let mut rows = table(&["SCHEDULE", "EVERY", "COUNT", "LOCK", "NEXT"]);
+    let mut rows = table(&["SCHEDULE", "EVERY", "COUNT", "LOCK", "NEXT", "SET BY"]);
     align_right(&mut rows, &[1, 2, 3]);
     for schedule in schedules {
         rows.add_row([
@@ -112,6 +112,10 @@ fn schedules(schedules: &[Schedule]) -> String {
             schedule.count.to_string(),
             schedule.lock_seconds.map_or_else(|| "-".to_owned(), period),
             schedule.next.map_or_else(|| "paused until it is set again".to_owned(), time),
+            match schedule.author_removed {
+                true => "a removed user or role".to_owned(),
+                false => printable(schedule.author.as_deref().unwrap_or("-")).into_owned(),
+            },
         ]);
     }
     rows.trim_fmt()

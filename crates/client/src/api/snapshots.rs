@@ -87,6 +87,11 @@ pub struct Schedule {
     pub lock_seconds: Option<u32>,
     /// When the next is due; none while it is paused, as after a restore.
     pub next: Option<Time>,
+    /// Who set it; shown only within the bucket's account.
+    pub author: Option<String>,
+    /// Whether that user or role has been removed, which pauses the schedule from format level 6.
+    #[serde(default)]
+    pub author_removed: bool,
 }
 
 /// One side of a fork.

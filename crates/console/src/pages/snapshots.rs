@@ -99,7 +99,7 @@ fn period(seconds: u32) -> String {
 fn schedules(schedules: &[Schedule]) -> Markup {
     html! {
         table {
-            thead { tr { th { "Name" } th { "Every" } th.number { "Keeps" } th.wide { "Locks for" } th { "Next" } } }
+            thead { tr { th { "Name" } th { "Every" } th.number { "Keeps" } th.wide { "Locks for" } th { "Next" } th.wide { "Set by" } } }
             tbody {
                 @for schedule in schedules {
                     tr {
@@ -108,6 +108,9 @@ fn schedules(schedules: &[Schedule]) -> Markup {
                         td.number { (schedule.count) }
                         td.wide { (schedule.lock_seconds.map(period).unwrap_or_default()) }
                         td { @if let Some(next) = schedule.next { (time(next.0)) } @else { (badge(Tone::Warning, "Paused")) } }
+                        td.wide {
+                            @if schedule.author_removed { "A removed user or role" } @else { (schedule.author.as_deref().unwrap_or_default()) }
+                        }
                     }
                 }
             }

@@ -10,7 +10,7 @@ use esker_client::api::{Held, Time};
 use esker_index::command::{ChangeSnapshots, SnapshotChange};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{CountExclusive, ListSnapshots, PlanErase, ShownObject, Snapshots};
-use esker_index::records::{ForkRecord, Schedule, SnapshotRecord};
+use esker_index::records::{ForkRecord, Schedule, ScheduleRecord, SnapshotRecord};
 use esker_objects::metadata::ProposeError;
 use esker_objects::observer::audited;
 use esker_objects::refusal::s3_error;
@@ -97,19 +97,15 @@ impl Call<'_> {
         let Snapshots { mut snapshots, schedules, summary, forks, own_fork } = self.read(key).await?;
         snapshots.sort_by_key(|(name, snapshot, _)| (snapshot.sequence, snapshot.taken, *name));
         let snapshots =
-            snapshots.into_iter().map(|(name, snapshot, object)| self.shown(name, snapshot, object));
+            snapshots.into_iter().map(|(name, snapshot, object)| self.shown(name, &snapshot, object));
         let mut shown = api::Snapshots { snapshots: snapshots.collect(), ..api::Snapshots::default() };
         // The rest is about the whole bucket, which a sender with a prefix may not be allowed to list.
         if !self.input.prefix.is_empty() {
             return Ok(shown);
         }
-        shown.schedules.extend(schedules.into_iter().map(|(name, record)| api::Schedule {
-            name: name.to_string(),
-            every_seconds: record.schedule.every_seconds,
-            count: record.schedule.count,
-            lock_seconds: record.schedule.lock_seconds,
-            next: (!record.is_paused).then(|| Time(record.due_at())),
-        }));
+        shown
+            .schedules
+            .extend(schedules.into_iter().map(|(name, record)| self.shown_schedule(name, &record)));
         let side = |bucket: &str, fork: &ForkRecord| api::Fork {
             bucket: bucket.to_owned(),
             sequence: fork.at.0,
@@ -124,25 +120,41 @@ impl Call<'_> {
         Ok(shown)
     }
 
+    fn shown_author(&self, author: Option<&str>) -> Option<String> {
+        let OpContext { core, allowed, .. } = self.cx;
+        let is_own = allowed.account().map(|account| account.id) == allowed.owner().map(|account| account.id);
+        author.filter(|_| is_own).map(|author| core.identities.latest().name_of(author))
+    }
+
+    fn shown_schedule(&self, name: SnapshotName, record: &ScheduleRecord) -> api::Schedule {
+        let author = record.author.as_deref();
+        let author_removed = author.is_some_and(|author| self.cx.core.identities.latest().is_removed(author));
+        let is_orphaned = author_removed && self.cx.core.metadata.level(self.route.group) >= FormatLevel::Six;
+        api::Schedule {
+            name: name.to_string(),
+            every_seconds: record.schedule.every_seconds,
+            count: record.schedule.count,
+            lock_seconds: record.schedule.lock_seconds,
+            next: (!record.is_paused && !is_orphaned).then(|| Time(record.due_at())),
+            author: self.shown_author(author),
+            author_removed,
+        }
+    }
+
     fn shown(
         &self,
         name: SnapshotName,
-        snapshot: SnapshotRecord,
+        snapshot: &SnapshotRecord,
         object: Option<ShownObject>,
     ) -> api::Snapshot {
-        let OpContext { core, allowed, .. } = self.cx;
-        let is_own = allowed.account().map(|account| account.id) == allowed.owner().map(|account| account.id);
         api::Snapshot {
             name: name.to_string(),
             sequence: snapshot.sequence.0,
             taken: Time(snapshot.taken),
             expires: snapshot.expires.map(Time),
-            locked_until: snapshot.locked_until.filter(|until| *until > core.now()).map(Time),
+            locked_until: snapshot.locked_until.filter(|until| *until > self.cx.core.now()).map(Time),
             schedule: snapshot.schedule.map(|name| name.to_string()),
-            author: snapshot
-                .author
-                .filter(|_| is_own)
-                .map(|author| core.identities.latest().name_of(&author)),
+            author: self.shown_author(snapshot.author.as_deref()),
             object: object.map(|object| api::SnapshotObject {
                 version_id: object.record.id.to_string(),
                 size: object.record.object().map_or(0, |object| object.size),
@@ -205,7 +217,13 @@ impl Call<'_> {
         let set = |may_drop| {
             self.change(SnapshotChange::Schedule { name, schedule, may_drop, author: author.clone() }, code)
         };
-        match set(schedule.is_none()).await {
+        let is_paused = |it: &api::Schedule| it.name == name.as_str() && it.next.is_none();
+        // The index does not know of a pause for a removed author, and would take the same settings for a repetition.
+        let resumes = self.list(None).await?.schedules.iter().any(is_paused);
+        if resumes {
+            self.cx.allowed.may_on_bucket(Row::DropSnapshot)?;
+        }
+        match set(resumes || schedule.is_none()).await {
             Err(ProposeError::Refused(Refusal::ScheduleExists)) => {
                 self.cx.allowed.may_on_bucket(Row::DropSnapshot)?;
                 set(true).await

@@ -9,7 +9,7 @@ use crate::records::{BucketRecord, Schedule, ScheduleRecord, SnapshotRecord};
 use crate::rows::{Rows, RowsError};
 use crate::snapshots::{all, expired, is_whole, schedules, undo_goals, unpin};
 use crate::store::load;
-use esker_types::{BucketId, MfaDelete, Moment, Sequence, SnapshotName, Timestamp};
+use esker_types::{BucketId, FormatLevel, MfaDelete, Moment, Sequence, SnapshotName, Timestamp};
 
 /// Most snapshots that one command drops.
 const EXPIRED_MAX: usize = 100;
@@ -191,6 +191,8 @@ fn set_schedule<R: Rows + ?Sized>(
 ) -> Applied {
     let existing = schedules(context.rows, id)?;
     let old = existing.iter().find(|(other, _)| *other == name).map(|(_, old)| old);
+    // Setting the same schedule again changes only its author, which resumes one whose author was removed.
+    let takes_over = may_drop.is_some() && context.group.level >= FormatLevel::Six;
     match (&new, old) {
         (None, None) => refuse!(Refusal::NoSuchSchedule),
         (Some(new), _)
@@ -198,7 +200,9 @@ fn set_schedule<R: Rows + ?Sized>(
         {
             refuse!(Refusal::Malformed)
         }
-        (Some(new), Some(old)) if new.schedule == old.schedule && !old.is_paused => return done(),
+        (Some(new), Some(old)) if new.schedule == old.schedule && !old.is_paused && !takes_over => {
+            return done();
+        }
         (Some(_), None) if existing.len() >= Schedule::PER_BUCKET_MAX => refuse!(Refusal::TooManySnapshots),
         _ => {}
     }

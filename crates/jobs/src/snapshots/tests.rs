@@ -3,7 +3,9 @@
 use super::*;
 use esker_cluster::topology::Topology;
 use esker_env::{ManualClock, SeededRandom};
-use esker_index::command::{CommandBody, NewData, NewObject, OpenBucket, PutObject, RaiseLevel, Target};
+use esker_index::command::{
+    ChangeIdentities, CommandBody, NewData, NewObject, OpenBucket, PutObject, RaiseLevel, Target,
+};
 use esker_index::query::ListSnapshots;
 use esker_index::records::Schedule;
 use esker_rpc::testing::MemoryMetadata;
@@ -131,4 +133,28 @@ async fn a_schedule_that_cannot_take_its_snapshot_is_failing_and_drops_nothing()
         "the user's own snapshot is not the schedule's to drop"
     );
     assert_eq!((world.job.survey.active, world.job.survey.failing.len()), (1, 0));
+}
+
+// snapshots 6
+#[tokio::test(start_paused = true)]
+async fn a_schedule_pauses_once_its_author_is_removed_until_somebody_else_sets_it() {
+    const SESSION: &str = "AROABBCDEEGHIJLLMNOO:nightly";
+    let (mut world, row) = (World::new(2, None).await, author_row(SESSION).expect("a role"));
+    let set_by = |author: &str| SnapshotChange::Schedule {
+        name: name("daily"),
+        schedule: Some(Schedule { every_seconds: DAY, count: 2, lock_seconds: None }),
+        may_drop: true,
+        author: Some(author.to_owned()),
+    };
+    world.commit(RaiseLevel { level: FormatLevel::Six }).await;
+    world.commit(ChangeIdentities { known: 0, changes: vec![(row.clone(), Some("{}".into()))] }).await;
+    world.change(set_by(SESSION)).await;
+    assert_eq!(world.round(0).await.0, daily(&[2]));
+    world.commit(ChangeIdentities { known: 1, changes: vec![(row, None)] }).await;
+    for _ in 0..2 {
+        assert_eq!(world.round(1).await.0, daily(&[2]));
+        assert_eq!((world.job.survey.active, world.job.survey.paused), (0, 1));
+    }
+    world.change(set_by("111122223333")).await;
+    assert_eq!(world.round(0).await.0, daily(&[2, 4]));
 }

@@ -26,6 +26,7 @@ mod upload_steps;
 mod uploads;
 
 pub use creator::{Creator, Delegate};
+pub use esker_iam::author_row;
 pub use given::Given;
 pub use guard::Task;
 pub use listed::Readable;
