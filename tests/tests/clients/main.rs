@@ -26,6 +26,7 @@ mod backup_tools;
 mod boto3;
 mod brokers;
 mod browser;
+mod denials;
 mod mc;
 mod opentofu;
 mod profiles;
