@@ -8,6 +8,7 @@
 mod apply;
 pub mod backup;
 pub mod change;
+pub mod clock;
 pub mod codec;
 pub mod command;
 mod delivery;
@@ -29,6 +30,7 @@ pub mod rows;
 mod snapshots;
 mod store;
 
+pub use apply::clock::{DryRun, dry_run};
 pub use apply::{apply, apply_observed};
 pub use hash::state_hash;
 pub use query::answer;

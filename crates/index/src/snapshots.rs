@@ -9,7 +9,7 @@ use crate::records::{
     ScheduleRecord, SnapshotRecord, SnapshotSummary,
 };
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{load, records_under, rows_from, undo_jobs};
+use crate::store::{group_clock, load, records_under, rows_from, undo_jobs};
 use esker_types::{BucketId, Moment, Sequence, SnapshotName, Timestamp};
 use std::cmp::Reverse;
 use std::collections::btree_map::{BTreeMap, Entry};
@@ -197,7 +197,8 @@ pub(crate) fn expired<R: ReadRows + ?Sized>(
     now: Timestamp,
 ) -> Result<Vec<(SnapshotName, SnapshotRecord)>, RowsError> {
     let (mut snapshots, mut schedules) = (all(rows, bucket)?, schedules(rows, bucket)?);
-    snapshots.sort_by_key(|(name, snapshot)| Reverse((snapshot.taken, *name)));
+    let clock = group_clock(rows)?;
+    snapshots.sort_by_key(|(name, snapshot)| Reverse((clock.corrected(snapshot.taken), *name)));
     snapshots.retain(|(_, snapshot)| {
         let own = schedules.iter_mut().find(|(name, own)| Some(*name) == snapshot.schedule && !own.is_paused);
         let is_surplus = own.is_some_and(|(_, own)| {

@@ -1,5 +1,6 @@
 //! Typed access to rows: records by key, and the few lookups that both `apply` and `query` need.
 
+use crate::clock::GroupClock;
 use crate::keys;
 use crate::records::{
     AclRecord, BucketPhase, BucketRecord, EnvelopeCount, ErasureRecord, GroupRecord, HistoryRecord,
@@ -31,6 +32,10 @@ pub(crate) fn load_number<R: ReadRows + ?Sized>(rows: &R, row: &[u8]) -> Result<
 pub fn level<R: ReadRows + ?Sized>(rows: &R) -> Result<FormatLevel, RowsError> {
     let group: Option<GroupRecord> = load(rows, &keys::group())?;
     Ok(group.unwrap_or_default().level)
+}
+
+pub(crate) fn group_clock<R: ReadRows + ?Sized>(rows: &R) -> Result<GroupClock, RowsError> {
+    Ok(load::<GroupRecord, _>(rows, &keys::group())?.unwrap_or_default().clock())
 }
 
 /// Up to `most` rows under a prefix, in order.

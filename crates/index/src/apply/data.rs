@@ -200,7 +200,9 @@ pub(crate) fn reclaim<R: Rows + ?Sized>(context: &mut Context<'_, R>, steps: &[R
         let entry = load::<GarbageRecord, _>(context.rows, &keys::garbage(step.entry))?;
         // Once the data's row is gone, only its deadline keeps a late copy of the command that named it from committing
         // it.
-        let kept = |entry: GarbageRecord| entry.since.plus_millis(Command::LIFETIME_MILLIS_MAX);
+        let kept = |entry: GarbageRecord| {
+            context.group.clock().corrected(entry.since).plus_millis(Command::LIFETIME_MILLIS_MAX)
+        };
         if entry.map(kept).is_some_and(|kept| context.time() <= kept) {
             refuse!(Refusal::TooEarly);
         }

@@ -212,7 +212,7 @@ fn has_missed_changes<R: Rows + ?Sized>(
     let Some((feed, position)) = place else { return Ok(true) };
     let unread_since = feed.date_after(context.rows, position.sequence)?;
     Ok(bucket.phase == BucketPhase::Sealed
-        && unread_since.is_some_and(|date| reader_at(*position).expires_at(date) <= context.time()))
+        && unread_since.is_some_and(|date| reader_at(*position).expires_at(date) <= context.expiry_time()))
 }
 
 fn note(record: &mut DeliveryRecord, report: &DeliveryReport, from: Position) {

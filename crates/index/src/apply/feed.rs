@@ -136,7 +136,7 @@ pub(crate) fn lease<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Le
 }
 
 pub(crate) fn trim<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &TrimFeed) -> Applied {
-    let (id, now) = (command.bucket, context.time());
+    let (id, now) = (command.bucket, context.expiry_time());
     let mut bucket = or_refuse!(context.readable_bucket(id)?);
     let Some(mut feed) = Feed::load(context.rows, id, &bucket)?.filter(|feed| feed.is_open) else {
         return Ok(Ok(Done::Step(Step::Finished)));
@@ -171,7 +171,7 @@ fn expire_readers<R: Rows + ?Sized>(
     feed: &Feed,
     is_old: impl Fn(Timestamp) -> bool,
 ) -> Result<Option<Sequence>, RowsError> {
-    let (now, is_disk_low) = (context.time(), context.traces == Traces::Omitted);
+    let (now, is_disk_low) = (context.expiry_time(), context.traces == Traces::Omitted);
     let mut positions = Vec::new();
     for (name, reader) in feed::readers(context.rows, feed.bucket)? {
         if reader.state == ReaderState::Expired {

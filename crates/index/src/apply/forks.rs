@@ -138,7 +138,7 @@ pub(super) fn release_source<R: Rows + ?Sized>(
 /// Deletes a fork that is over, with all its versions and in one commit. Its purge releases them.
 pub(crate) fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId) -> Applied {
     let Some(bucket) = context.bucket_for_upkeep(id)? else { refuse!(Refusal::NoSuchBucket) };
-    if !is_fork_over(context.rows, (id, &bucket), context.time())? {
+    if !is_fork_over(context.rows, (id, &bucket), context.expiry_time())? {
         refuse!(Refusal::PreconditionFailed);
     }
     buckets::seal_unchecked(context, id, bucket)?;

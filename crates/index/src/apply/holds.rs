@@ -41,6 +41,15 @@ pub(crate) fn release<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u6
     done()
 }
 
+/// Limits every hold to one lifetime from now, after the group's time was set back.
+pub(super) fn shorten<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+    let latest = context.time().plus_millis(HoldGarbage::LIFETIME_MILLIS);
+    for (row, hold) in all(context.rows)? {
+        context.save(row, &GarbageHold { until: hold.until.min(latest), ..hold });
+    }
+    Ok(())
+}
+
 /// The number of the first garbage entry that is held at this time.
 pub(crate) fn first_held<R: ReadRows + ?Sized>(rows: &R, now: Timestamp) -> Result<Option<u64>, RowsError> {
     Ok(all(rows)?.into_iter().filter(|(_, hold)| now < hold.until).map(|(_, hold)| hold.first_entry).min())

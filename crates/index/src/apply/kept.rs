@@ -120,7 +120,7 @@ pub(super) fn release_some<R: Rows + ?Sized>(
     id: BucketId,
     bucket: &mut BucketRecord,
 ) -> Result<Step, RowsError> {
-    let now = context.time();
+    let now = context.expiry_time();
     let mut hold = Hold::of(context.rows, (id, bucket))?;
     let before = hold.keeping;
     hold.keeping.take_if(|keeping| keeping.promoted.is_some_and(|at| keeping.is_over(at, now)));
@@ -169,7 +169,7 @@ pub(super) fn erase<R: Rows + ?Sized>(
         shown.extend(*made);
     }
     let kept = |made| load::<KeptRecord, _>(&*context.rows, &keys::kept(id, key, made));
-    for (_, snapshot) in all(context.rows, id)?.iter().filter(|(_, it)| it.is_locked(context.time())) {
+    for (_, snapshot) in all(context.rows, id)?.iter().filter(|(_, it)| it.is_locked(context.expiry_time())) {
         if let Some(Some(made)) = planned.get(&snapshot.sequence)
             && kept(*made)?.is_some_and(|kept| kept.has_object())
         {

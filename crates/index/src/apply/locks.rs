@@ -1,6 +1,6 @@
 //! Object Lock: which versions are locked, and who may change that (lock-lifecycle 1-16).
 //!
-//! The group's logical time decides what has ended, so that one wrong clock can't end a lock early.
+//! The group's expiry time decides what has ended, so that a jump of the clock can't end a lock early.
 
 use super::attachments::{Found, find, save};
 use super::{Applied, Context, changes, done, feed, forks, or_refuse, refuse};
@@ -71,7 +71,7 @@ pub(crate) fn put_retention<R: Rows + ?Sized>(
     let mut found = or_refuse!(find_lockable(context, target, version.as_ref())?);
     let prolongs =
         |old: Retention| retention.is_some_and(|new| new.mode == old.mode && new.until >= old.until);
-    let now = context.time();
+    let now = context.expiry_time();
     let are_binding =
         found.bucket.phase != BucketPhase::Filling && found.bucket.mirror.role != Role::FillingMirror;
     if are_binding

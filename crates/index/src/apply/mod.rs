@@ -9,6 +9,7 @@ pub(crate) mod attachments;
 pub(crate) mod batch;
 pub(crate) mod buckets;
 mod changes;
+pub(crate) mod clock;
 pub(crate) mod cluster;
 pub(crate) mod count_usage;
 pub(crate) mod data;
@@ -48,7 +49,7 @@ mod versions;
 pub(crate) use removal::{MfaCode, Removals};
 
 use crate::change::Change;
-use crate::command::Command;
+use crate::command::{AdjustTime, Command};
 use crate::keys;
 use crate::outcome::{Done, Outcome, OutcomeRecord, Refusal};
 use crate::records::{BucketPhase, BucketRecord, ChangeRecord, GroupRecord, Record, Role};
@@ -93,6 +94,8 @@ pub(crate) struct Context<'a, R: Rows + ?Sized> {
     pub(crate) is_mirroring: bool,
     /// The source's change that a mirror is applying.
     pub(crate) replayed: Option<ChangeRecord>,
+    /// In a dry run, nothing expires after this time.
+    expiry_limit: Option<Timestamp>,
     observer: &'a mut dyn FnMut(BucketId, Change<'_>),
 }
 
@@ -142,9 +145,15 @@ impl<R: Rows + ?Sized> Context<'_, R> {
         self.save(keys::bucket(bucket), record);
     }
 
-    /// The group's logical time, this command included.
+    /// The group's logical time, this command included. For dates and deadlines: it may come from a wrong clock.
     pub(crate) fn time(&self) -> Timestamp {
         self.group.time
+    }
+
+    /// The time for every decision that ends a lock or discards users' data. It leaves out unconfirmed jumps of the clock.
+    pub(crate) fn expiry_time(&self) -> Timestamp {
+        let time = self.group.clock().expiry_time();
+        self.expiry_limit.map_or(time, |limit| time.min(limit))
     }
 }
 
@@ -165,12 +174,28 @@ pub fn apply_observed(
     command: &Command,
     observer: &mut dyn FnMut(BucketId, Change<'_>),
 ) -> Applied {
+    apply_until(rows, group, command, None, observer)
+}
+
+fn apply_until(
+    rows: &mut dyn Rows,
+    group: GroupId,
+    command: &Command,
+    expiry_limit: Option<Timestamp>,
+    observer: &mut dyn FnMut(BucketId, Change<'_>),
+) -> Applied {
     let outcome_key = keys::outcome(command.deadline, command.request);
     if let Some(OutcomeRecord(first)) = load(rows, &outcome_key)? {
         return Ok(first);
     }
     let mut record: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
-    record.time = record.time.max(command.proposed_at);
+    // If the clock really returns to the abandoned time, the leader commits a tick first.
+    if record.clock().is_abandoned(command.proposed_at)
+        && command.body.time_adjustment() != Some(AdjustTime::Tick)
+    {
+        refuse!(Refusal::DeadlineTooLate);
+    }
+    record.set_clock(record.clock().advanced(command.proposed_at));
     let mut context = Context {
         rows,
         group: record,
@@ -182,6 +207,7 @@ pub fn apply_observed(
         phase: BucketPhase::Open,
         is_mirroring: false,
         replayed: None,
+        expiry_limit,
         observer,
     };
 

@@ -206,7 +206,7 @@ fn forget<R: Rows + ?Sized>(
     bucket: &BucketRecord,
     past: &mut PastRecord,
 ) -> Result<(), RowsError> {
-    let (now, is_low) = (context.time(), context.traces == Traces::Omitted);
+    let (now, is_low) = (context.expiry_time(), context.traces == Traces::Omitted);
     let (start, end) = (keys::removal(id, past.first_removal), keys::removal(id, Sequence(u64::MAX)));
     let (mut due, mut failed) = (Vec::new(), None);
     context.rows.scan(&start, &end, &mut |row, value| {

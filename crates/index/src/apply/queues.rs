@@ -17,7 +17,7 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     if !is_bounded(&command.change) {
         refuse!(Refusal::Malformed);
     }
-    let (row, now) = (keys::target(&command.target), context.time());
+    let (row, now) = (keys::target(&command.target), context.expiry_time());
     let Some(mut target) = load::<TargetRecord, _>(context.rows, &row)? else {
         refuse!(Refusal::NoSuchTarget)
     };

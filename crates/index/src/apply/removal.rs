@@ -60,7 +60,8 @@ impl Removal {
         (sequence, record): Placed,
         governance: Governance,
     ) -> Result<Removal, Refusal> {
-        if record.object().is_some_and(|object| locks::keeps(object.lock, governance, context.time())) {
+        if record.object().is_some_and(|object| locks::keeps(object.lock, governance, context.expiry_time()))
+        {
             return Err(Refusal::VersionLocked);
         }
         Removal::unlocked(context, (sequence, record))

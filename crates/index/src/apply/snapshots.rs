@@ -150,7 +150,7 @@ fn drop_named<R: Rows + ?Sized>(
     let Some(snapshot) = load::<SnapshotRecord, _>(context.rows, &keys::snapshot(id, name))? else {
         refuse!(Refusal::NoSuchSnapshot)
     };
-    if snapshot.is_locked(context.time()) {
+    if snapshot.is_locked(context.expiry_time()) {
         refuse!(Refusal::SnapshotLocked);
     }
     or_refuse!(check_mfa(context, &bucket));
@@ -172,7 +172,7 @@ fn delete<R: Rows + ?Sized>(
 }
 
 fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, (id, mut bucket): Bucket) -> Applied {
-    let due = expired(context.rows, id, context.time())?;
+    let due = expired(context.rows, id, context.expiry_time())?;
     for (name, snapshot) in due.iter().take(EXPIRED_MAX) {
         delete(context, (id, &mut bucket), *name, snapshot.sequence)?;
     }

@@ -182,7 +182,7 @@ impl Holds {
         if context.group.level < FormatLevel::Four {
             return Ok(Holds::default());
         }
-        let holds = |job: &UndoJob| job.holds_at(context.time());
+        let holds = |job: &UndoJob| job.holds_at(context.expiry_time());
         Ok(Holds(undo_jobs(context.rows, bucket)?.into_iter().filter(holds).map(|job| job.spec).collect()))
     }
 

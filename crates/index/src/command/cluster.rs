@@ -1,7 +1,7 @@
 //! The cluster: its nodes, its settings and where blobs belong.
 
 use super::family::{Payload, Scope, family};
-use super::{AssignBucket, ChangeGroup, CommandBody, PlannedMove, SetGroupCount};
+use super::{AdjustTime, AssignBucket, ChangeGroup, CommandBody, PlannedMove, SetGroupCount};
 use crate::apply::cluster::{self, nodes, placement};
 use crate::apply::{Applied, Context};
 use crate::codec::{Malformed, Reader, Writer};
@@ -16,7 +16,7 @@ family! {
     /// Commands about the cluster. Those of group 0 are in one order with one another.
     Cluster(ClusterCommand):
         RegisterNode, SetNodeState, SetClusterSettings, CreatePlacement, MovePlacement, PlacementProgress,
-        RaiseLevel, SplitPlacement, SetGroupCount, ChangeGroup, AssignBucket,
+        RaiseLevel, SplitPlacement, SetGroupCount, ChangeGroup, AssignBucket, AdjustTime,
 }
 
 /// A node joins, or says what has changed about it (group 0). Another node that takes part under the same address becomes

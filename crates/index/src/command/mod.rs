@@ -5,6 +5,7 @@
 
 mod batch;
 mod buckets;
+mod clock;
 mod cluster;
 mod data;
 mod deliveries;
@@ -42,6 +43,7 @@ pub use buckets::{
     PutVersioning, RemoveBucket, SealBucket,
 };
 use bytes::{Bytes, BytesMut};
+pub use clock::AdjustTime;
 pub use cluster::{
     ClusterCommand, CreatePlacement, MovePlacement, PlacementProgress, RaiseLevel, RegisterNode,
     SetClusterSettings, SetNodeState, SplitPlacement,

@@ -5,7 +5,7 @@ use crate::delivery;
 use crate::keys::{self, RowKind};
 use crate::records::{DeliveryRecord, MessageRecord, QueueRecord, SettingKind, TargetRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::{records_under, rows_under};
+use crate::store::{group_clock, records_under, rows_under};
 use esker_types::BucketId;
 
 /// Every message belongs to one queue, is counted there, lies within its bounds, and has one entry in the order of visibility.
@@ -16,6 +16,7 @@ pub(super) fn check_queues<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String>
     let dropped: Vec<((), QueueRecord)> =
         records_under(rows, RowKind::DroppedQueue.tag(), |_| Some(())).map_err(text)?;
     let queues = targets.iter().filter_map(|(_, target)| target.queue());
+    let was_set_back = group_clock(rows).map_err(text)?.was_set_back();
     let mut entries = Vec::new();
     for queue in queues.chain(dropped.into_iter().map(|((), queue)| queue)) {
         let messages: Vec<(_, MessageRecord)> =
@@ -26,7 +27,7 @@ pub(super) fn check_queues<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String>
         })?;
         for ((_, number), message) in messages {
             let is_within = (queue.oldest.1..queue.next).contains(&number)
-                && message.sent >= queue.oldest.0
+                && (message.sent >= queue.oldest.0 || was_set_back)
                 && (message.visible_at, number) >= queue.first_visible;
             ensure(is_within, || format!("message {number} is out of the bounds of {queue:?}"))?;
             entries.push(keys::visibility(queue.id, (message.visible_at, number)));

@@ -82,7 +82,7 @@ fn garbage<R: ReadRows + ?Sized>(
     rows.scan(&keys::garbage(first), &keys::garbage(end), &mut |row, value| {
         match decode_entry(row, value.clone()) {
             // Entries are numbered in order of the group's time, so the first that is too young ends the search.
-            Ok((_, entry)) if entry.since >= before => return ControlFlow::Break(()),
+            Ok((_, entry)) if group.clock().corrected(entry.since) >= before => return ControlFlow::Break(()),
             Ok(found) => due.push(found),
             Err(error) => failed = Some(error),
         }

@@ -4,6 +4,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod buckets;
+mod clock;
 mod cluster;
 mod current;
 mod deliveries;
@@ -34,6 +35,7 @@ pub use crate::feed::PositionError;
 pub use crate::records::{Amount, NodeRecord, PlacementState, SettingKind, Usage};
 pub use batch::*;
 pub use buckets::*;
+pub use clock::GetGroupClock;
 pub use cluster::*;
 pub use current::*;
 pub use deliveries::{
@@ -66,7 +68,7 @@ spec::queries! {
     GetDirectoryEntry, ListDirectory, GetBucket, GetBucketSetting, ListUnfinished,
     ListUploads, ListUploadParts, GetCompletedUpload,
     ListGarbage, ListGarbageAfter, FindUnheld,
-    GetTopology, GetMoves, ListRepairs, ListDeletions, GetGroupSummary, CountEnvelopes,
+    GetTopology, GetMoves, ListRepairs, ListDeletions, GetGroupSummary, GetGroupClock, CountEnvelopes,
     GetIdentityChanges, ListIdentities,
     GetUsage, ListUsages, GetUsageHistory, GetAccountUsage,
     ListLifecycleBuckets,

@@ -1,13 +1,14 @@
 //! The row of a Raft group.
 
 use super::Record;
+use crate::clock::{ClockHistory, GroupClock};
 use crate::codec::{Malformed, Reader, Writer};
 use esker_types::{FormatLevel, ManifestId, RequestId, Timestamp};
 
 /// What a Raft group knows of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct GroupRecord {
-    /// The group's logical time: the largest `proposed_at` that it applied.
+    /// The group's logical time: the largest `proposed_at` that it applied since the time was last set back.
     pub time: Timestamp,
     /// The last bucket id that was given out (group 0 only).
     pub last_bucket: u64,
@@ -34,9 +35,20 @@ pub struct GroupRecord {
     pub last_inline: Timestamp,
     /// The level of what the group writes from now on.
     pub level: FormatLevel,
+    /// The jumps of `time`. Level 6.
+    pub clock_history: Option<ClockHistory>,
 }
 
 impl GroupRecord {
+    /// The group's time with its jumps.
+    pub fn clock(&self) -> GroupClock {
+        GroupClock { time: self.time, history: self.clock_history }
+    }
+
+    pub(crate) fn set_clock(&mut self, clock: GroupClock) {
+        (self.time, self.clock_history) = (clock.time, clock.history);
+    }
+
     /// The id of a new manifest that holds an object's bytes.
     pub(crate) fn inline_manifest(&mut self, request: RequestId) -> ManifestId {
         self.last_inline = self.time.max(Timestamp(self.last_inline.0 + 1));
@@ -66,7 +78,11 @@ impl GroupRecord {
 
 impl Record for GroupRecord {
     const NAME: &'static str = "group record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [3, 4, 4, 4, 4, 4];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [3, 4, 4, 4, 4, 5];
+
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        if self.clock_history.is_some() { FormatLevel::Six } else { group.min(FormatLevel::Five) }
+    }
 
     fn write(&self, w: &mut Writer) {
         w.time(self.time).u64(self.last_bucket).u64(self.next_garbage).u64(self.first_garbage);
@@ -77,20 +93,30 @@ impl Record for GroupRecord {
         if w.level() > FormatLevel::One {
             w.level_number(self.level);
         }
+        if let Some(history) = self.clock_history {
+            history.write(w);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let third = read_third(r)?;
-        Ok(GroupRecord { level: r.level_number()?, ..third })
+        let fourth = read_fourth(r)?;
+        Ok(GroupRecord { clock_history: Some(ClockHistory::read(r)?), ..fourth })
     }
 
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
         match version {
             1 => read_first(r).map(|first| GroupRecord { counted_from: first.next_garbage, ..first }),
             2 => read_second(r),
-            _ => read_third(r),
+            3 => read_third(r),
+            _ => read_fourth(r),
         }
     }
+}
+
+/// The fields of version 4, with which version 5 begins.
+fn read_fourth(r: &mut Reader) -> Result<GroupRecord, Malformed> {
+    let third = read_third(r)?;
+    Ok(GroupRecord { level: r.level_number()?, ..third })
 }
 
 /// The fields of version 3, with which version 4 begins.

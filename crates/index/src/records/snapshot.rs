@@ -2,6 +2,7 @@
 
 use super::undo::write_text;
 use super::{Amount, Record, RemovedVersion, VersionRecord};
+use crate::clock::is_far_ahead;
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
 use esker_types::{FormatLevel, Sequence, SnapshotName, Timestamp};
@@ -107,9 +108,10 @@ pub struct ScheduleRecord {
 }
 
 impl ScheduleRecord {
-    /// The current slot, if that has no snapshot yet.
+    /// The current slot, if that has no snapshot yet. A slot that a wrong clock served does not count.
     pub fn open_slot(&self, now: Timestamp) -> Option<Timestamp> {
-        Some(self.schedule.slot(now)).filter(|slot| *slot > self.last_slot)
+        Some(self.schedule.slot(now))
+            .filter(|slot| *slot > self.last_slot || is_far_ahead(self.last_slot, now))
     }
 
     /// Since when a snapshot is, or will be, owed.

@@ -71,6 +71,7 @@ fn old_group_record() -> Vec<u8> {
         counted_from: 3,
         last_inline: Timestamp(0),
         level: FormatLevel::One,
+        clock_history: None,
     };
     assert_eq!(GroupRecord::decode(bytes.clone()), Ok(record));
     cut_short(&bytes, |cut| GroupRecord::decode(cut).is_err());

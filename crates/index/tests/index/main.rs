@@ -5,6 +5,7 @@ mod accounts;
 mod attachments;
 mod backup;
 mod batch;
+mod clock;
 mod cost;
 mod deliveries;
 mod encryption;

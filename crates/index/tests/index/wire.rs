@@ -156,6 +156,7 @@ fn the_clusters_rows_are_golden() {
         counted_from: 10,
         last_inline: Timestamp(11),
         level: FormatLevel::One,
+        clock_history: None,
     };
     let (before, without) = (old_group_record(group), GroupRecord { last_inline: Timestamp(0), ..group });
     assert_eq!(GroupRecord::decode(before.clone().into()), Ok(without));

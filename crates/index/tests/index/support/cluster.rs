@@ -41,6 +41,7 @@ impl Cluster {
             ClusterCommand::SetGroupCount(_)
             | ClusterCommand::ChangeGroup(_)
             | ClusterCommand::AssignBucket(_) => unreachable!("its clusters have one Raft group"),
+            ClusterCommand::AdjustTime(_) => unreachable!("its time never goes back"),
             // It is of the group's, not of the topology.
             ClusterCommand::RaiseLevel(raise) => {
                 self.level = self.level.max(raise.level);

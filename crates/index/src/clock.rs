@@ -1,0 +1,201 @@
+//! How far a group trusts its own time (`docs/clocks.md`).
+//!
+//! The group's time follows its leader's clock wherever that goes, because a store that was switched off for a year must
+//! date new versions and locks correctly. But that looks exactly like a clock that is a year ahead. So whatever can't be
+//! undone goes by the *expiry time*, which leaves out jumps until they are confirmed.
+
+use crate::codec::{Malformed, Reader, Writer};
+use crate::command::{AdjustTime, Command};
+use esker_types::{GroupId, Timestamp};
+use std::fmt;
+
+const HOUR_MILLIS: u64 = 3_600_000;
+/// An idle group commits a tick this often, so that a longer gap between commands means downtime or a jump.
+const TICK_MILLIS: u64 = HOUR_MILLIS / 2;
+/// Two times this close agree. Longer than a tick.
+const AGREEMENT_MILLIS: u64 = HOUR_MILLIS;
+/// A time that is further ahead of the clock is wrong. Below this, the clock simply catches up.
+const AHEAD_MILLIS_MAX: u64 = 2 * HOUR_MILLIS;
+/// A longer gap between commands is a jump: more than a night's downtime, less than a wrong date.
+const GAP_MILLIS_MAX: u64 = 20 * HOUR_MILLIS;
+
+/// Whether `time` can only have come from a clock that disagrees with `now`.
+pub fn is_far_ahead(time: Timestamp, now: Timestamp) -> bool {
+    time > now.plus_millis(AHEAD_MILLIS_MAX)
+}
+
+/// Whether two times are close enough for one to confirm the other.
+pub fn agree(one: Timestamp, other: Timestamp) -> bool {
+    one.millis().abs_diff(other.millis()) <= AGREEMENT_MILLIS
+}
+
+/// A group's time, and how it got there.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct GroupClock {
+    /// The group's logical time.
+    pub time: Timestamp,
+    /// None before the group's first [`AdjustTime`]: without ticks, a gap between commands means nothing.
+    pub history: Option<ClockHistory>,
+}
+
+/// The discontinuities of a group's time that still matter.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClockHistory {
+    /// All unconfirmed jumps, joined into one that starts where the first did.
+    jump: Option<Leap>,
+    /// The latest correction.
+    set_back: Option<Leap>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Leap {
+    from: Timestamp,
+    to: Timestamp,
+}
+
+impl Leap {
+    fn micros(self) -> u64 {
+        self.to.0.abs_diff(self.from.0)
+    }
+}
+
+/// Why a group's time must not end locks or expire data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockDoubt {
+    /// It jumped forward by so many seconds, and nothing has confirmed that.
+    Jumped(u64),
+    /// It is so many seconds ahead of the clock.
+    Ahead(u64),
+}
+
+impl GroupClock {
+    /// The time by which locks end and data expires.
+    pub fn expiry_time(self) -> Timestamp {
+        Timestamp(self.time.0.saturating_sub(self.jump().map_or(0, Leap::micros)))
+    }
+
+    /// The group's time, unless it includes an unconfirmed jump or jumps are not being detected.
+    pub fn confirmed_time(self) -> Option<Timestamp> {
+        self.history.filter(|history| history.jump.is_none()).map(|_| self.time)
+    }
+
+    /// What is wrong with the group's time while the machines' clocks show `reading`.
+    pub fn doubt(self, reading: Timestamp) -> Option<ClockDoubt> {
+        if is_far_ahead(self.time, reading) {
+            return Some(ClockDoubt::Ahead(self.time.seconds() - reading.seconds()));
+        }
+        self.jump().map(|jump| ClockDoubt::Jumped(jump.micros() / 1_000_000))
+    }
+
+    /// The state after a command with this date.
+    #[must_use]
+    pub fn advanced(self, date: Timestamp) -> GroupClock {
+        let time = self.time.max(date);
+        let mut jump = self.jump();
+        if time > self.time.plus_millis(GAP_MILLIS_MAX) {
+            let Leap { from, to } = jump.unwrap_or(Leap { from: self.time, to: self.time });
+            jump = Some(Leap { from, to: Timestamp(to.0.saturating_add(time.0 - self.time.0)) });
+        }
+        // A clock is believed once it has gone uncorrected for as long as it jumped.
+        let jump = jump.filter(|jump| time.0 < jump.to.0.saturating_add(jump.micros()));
+        GroupClock { time, history: self.history.map(|history| ClockHistory { jump, ..history }) }
+    }
+
+    /// What must be committed before a command dated `date`. `witness` is a time that is known to be about right.
+    pub fn due(self, date: Timestamp, reading: Timestamp, witness: Option<Timestamp>) -> Option<AdjustTime> {
+        if self.doubt(reading).is_some() && witness.is_some_and(|witness| agree(witness, reading)) {
+            Some(AdjustTime::Confirm(reading))
+        } else if self.is_jump_refuted_by(reading) {
+            Some(AdjustTime::Retract(reading))
+        } else {
+            (self.history.is_none() || date > self.time.plus_millis(TICK_MILLIS)).then_some(AdjustTime::Tick)
+        }
+    }
+
+    /// The state of `group` after an adjustment.
+    #[must_use]
+    pub(crate) fn adjusted(self, adjustment: AdjustTime, group: GroupId) -> GroupClock {
+        // Deadlines that the jump made pass must stay passed, or a command whose outcome was forgotten could apply twice.
+        // Further groups read the time of group 0, which has this margin already.
+        let margin = if group == GroupId::DIRECTORY { Command::LIFETIME_MILLIS_MAX } else { 0 };
+        let (time, jump) = match adjustment {
+            AdjustTime::Confirm(reading) if is_far_ahead(self.time, reading) => {
+                (reading.plus_millis(margin), None)
+            }
+            AdjustTime::Confirm(_) => (self.time, None),
+            AdjustTime::Retract(reading) if self.is_jump_refuted_by(reading) => {
+                let rest = Leap { from: self.expiry_time(), to: reading.plus_millis(margin) };
+                (rest.to, (rest.to > rest.from.plus_millis(GAP_MILLIS_MAX)).then_some(rest))
+            }
+            AdjustTime::Retract(_) | AdjustTime::Tick => (self.time, self.jump()),
+        };
+        let set_back = (time < self.time).then_some(Leap { from: self.time, to: time }).or(self.set_back());
+        GroupClock { time, history: Some(ClockHistory { jump, set_back }) }
+    }
+
+    /// Whether a command was dated just before the time was set back, and would undo that.
+    pub(crate) fn is_abandoned(self, date: Timestamp) -> bool {
+        self.set_back().is_some_and(|leap| agree(leap.from, date))
+            && date > self.time.plus_millis(AGREEMENT_MILLIS)
+    }
+
+    /// The latest time at which something with this stored date can really have happened.
+    pub(crate) fn corrected(self, date: Timestamp) -> Timestamp {
+        self.set_back().filter(|_| date > self.time).map_or(date, |leap| leap.to)
+    }
+
+    pub(crate) fn was_set_back(self) -> bool {
+        self.set_back().is_some()
+    }
+
+    /// A clock that shows a time before the jump is itself suspect, and refutes nothing.
+    fn is_jump_refuted_by(self, reading: Timestamp) -> bool {
+        is_far_ahead(self.time, reading) && !is_far_ahead(self.expiry_time(), reading)
+    }
+
+    fn jump(self) -> Option<Leap> {
+        self.history?.jump
+    }
+
+    fn set_back(self) -> Option<Leap> {
+        self.history?.set_back
+    }
+}
+
+impl ClockHistory {
+    pub(crate) fn write(self, w: &mut Writer) {
+        for leap in [self.jump, self.set_back] {
+            w.option(leap, |w, leap| _ = w.time(leap.from).time(leap.to));
+        }
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<ClockHistory, Malformed> {
+        let mut leap = || r.option(|r| Ok(Leap { from: r.time()?, to: r.time()? }));
+        Ok(ClockHistory { jump: leap()?, set_back: leap()? })
+    }
+}
+
+impl ClockDoubt {
+    /// How much time is in doubt.
+    pub fn seconds(self) -> u64 {
+        let (ClockDoubt::Jumped(seconds) | ClockDoubt::Ahead(seconds)) = self;
+        seconds
+    }
+}
+
+impl fmt::Display for ClockDoubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hours = (self.seconds() + 1800) / 3600;
+        let (count, unit) = if hours < 48 { (hours, "hours") } else { (hours / 24, "days") };
+        match self {
+            ClockDoubt::Jumped(_) => {
+                write!(f, "the clock jumped {count} {unit} ahead, or the store was off that long")
+            }
+            ClockDoubt::Ahead(_) => write!(f, "the store's time is {count} {unit} ahead of the clock"),
+        }?;
+        f.write_str(
+            ". That time ends no lock and expires no data, and lifecycle rules are paused. If the clock is wrong, correct it. \
+             If it is right, finish any upgrade and restart one metadata node with --confirm-time $(date -u +%FT%TZ)",
+        )
+    }
+}

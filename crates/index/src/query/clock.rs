@@ -1,0 +1,26 @@
+//! The state of a group's time.
+
+use super::QuerySpec;
+use super::wire::wire;
+use crate::clock::{ClockHistory, GroupClock};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::group_clock;
+use esker_types::FormatLevel;
+
+/// The group's time, and its unconfirmed jumps.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetGroupClock;
+wire! { GetGroupClock {} }
+wire! { GroupClock { time, history } }
+wire! { ClockHistory: |history, w| history.write(w), |r| ClockHistory::read(r); }
+
+impl QuerySpec for GetGroupClock {
+    const NUMBER: u8 = 206;
+    const LEVEL: FormatLevel = FormatLevel::Six;
+    const IS_LOOKUP: bool = true;
+    type Answer = GroupClock;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        group_clock(rows)
+    }
+}

@@ -1,0 +1,242 @@
+//! Jumps of a group's time, and their correction (lock-lifecycle 14).
+
+use crate::support::deliveries::{QUEUE, create_queue, on_queue, queue, receive, send};
+use crate::support::golden::{answer_at, command, pinned, query, record_at};
+use crate::support::requests::{BUCKET, data, delete, group_at, put, target};
+use crate::support::rows::Group;
+use crate::support::snapshots::{change, drop_named, listed, named, schedule, take_for};
+use esker_index::clock::{ClockDoubt, GroupClock};
+use esker_index::command::{
+    AdjustTime, Attachments, Command, CommandBody, Discard, Governance, HoldGarbage, NewData, PutBucketLock,
+    PutObject, PutRetention, QueueChange, Reclaim, SnapshotChange,
+};
+use esker_index::outcome::{Done, Refusal};
+use esker_index::query::{Answer, GetGroupClock, ListGarbage};
+use esker_index::records::GroupRecord;
+use esker_index::{DryRun, dry_run};
+use esker_types::{
+    BucketLock, DefaultRetention, FormatLevel, RequestId, Retention, RetentionMode, RetentionPeriod,
+    Timestamp, VersionId, VersionLock, VersioningState,
+};
+use expect_test::expect_file;
+use proptest::prelude::*;
+use uuid::Uuid;
+
+const HOUR: u64 = 3_600_000;
+const DAY: u64 = 24 * HOUR;
+const YEAR: u64 = 365 * DAY;
+
+fn clock(group: &Group) -> GroupClock {
+    group.answer(&GetGroupClock)
+}
+
+fn run(group: &mut Group, body: impl Into<CommandBody>) -> Done {
+    group.run(body.into()).expect("it is done")
+}
+
+/// Does what a leader does whose clock shows `reading`.
+fn read_clock(group: &mut Group, reading: Timestamp, witness: Option<Timestamp>) {
+    group.now = clock(group).time.max(reading);
+    if let Some(adjustment) = clock(group).due(group.now, reading, witness) {
+        run(group, adjustment);
+        group.now = clock(group).time;
+    }
+}
+
+fn skip(group: &mut Group, millis: u64) {
+    let reading = group.now.plus_millis(millis);
+    read_clock(group, reading, None);
+}
+
+fn confirm(group: &mut Group, time: Timestamp) {
+    read_clock(group, time, Some(time));
+}
+
+fn ticking() -> Group {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Enabled);
+    group.now = Timestamp::from_millis(50 * YEAR);
+    skip(&mut group, 0);
+    group
+}
+
+fn add(group: &mut Group, retention: Option<Retention>) -> VersionId {
+    let attachments =
+        Attachments { lock: VersionLock { retention, legal_hold: None }, ..Attachments::default() };
+    match run(group, PutObject { attachments, ..put("a", NewData::Empty) }) {
+        Done::Written(written) => written.shown_id.expect("the bucket keeps versions"),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Adds things that last some days. Returns the commands that locks refuse until then, and those that remove what expired.
+fn add_perishables(group: &mut Group) -> ([CommandBody; 3], [CommandBody; 2]) {
+    run(group, PutBucketLock { bucket: BUCKET, lock: BucketLock { default: None } });
+    let retention = Retention { mode: RetentionMode::Compliance, until: group.now.plus_millis(DAY) };
+    let version = Some(add(group, Some(retention)));
+    for body in [
+        take_for("locked", None, Some(86_400)),
+        take_for("brief", Some(86_400), None),
+        create_queue(QUEUE),
+        send(1),
+    ] {
+        run(group, body);
+    }
+    let lift = PutRetention {
+        target: target("a"),
+        version: version.clone(),
+        retention: None,
+        governance: Governance::Bypassed,
+    };
+    (
+        [lift.into(), delete("a", version).into(), drop_named("locked")],
+        [change(SnapshotChange::Expire), on_queue(QueueChange::Trim)],
+    )
+}
+
+fn dated(group: &Group, body: CommandBody) -> Command {
+    Command {
+        request: RequestId(Uuid::max()),
+        deadline: group.now.plus_millis(30_000),
+        proposed_at: group.now,
+        body,
+    }
+}
+
+#[test]
+fn a_jump_ends_no_lock_and_expires_nothing_until_it_is_confirmed() {
+    let mut group = ticking();
+    let ((locked, expiring), before) = (add_perishables(&mut group), group.now);
+    let left = |group: &Group| (listed(group).snapshots.len(), queue(group).expect("it exists").messages);
+    // A confirmation of another time counts for nothing.
+    read_clock(&mut group, before.plus_millis(YEAR), Some(before));
+    assert_eq!(clock(&group).doubt(group.now), Some(ClockDoubt::Jumped(YEAR / 1000)));
+    locked.iter().for_each(|body| assert!(group.run(body.clone()).is_err(), "{body:?}"));
+    expiring.iter().for_each(|body| _ = run(&mut group, body.clone()));
+    assert_eq!(left(&group), (2, 1));
+
+    confirm(&mut group, before.plus_millis(YEAR));
+    locked.into_iter().chain(expiring).for_each(|body| _ = run(&mut group, body));
+    assert_eq!(left(&group), (0, 0));
+}
+
+#[test]
+fn a_dry_run_finds_what_depends_on_a_future_time_at_a_released_level() {
+    let mut group = group_at(FormatLevel::Five, VersioningState::Enabled);
+    let ((locked, expiring), real) = (add_perishables(&mut group), group.now);
+    group.now = real.plus_millis(YEAR);
+    let verdict =
+        |body, reading| dry_run(&group.rows, group.id, &dated(&group, body), reading).expect("it reads");
+    assert_eq!(verdict(put("b", NewData::Empty).into(), real), DryRun::Safe);
+    for body in locked {
+        assert!(matches!(verdict(body.clone(), real), DryRun::Refused(_)), "{body:?}");
+        assert_eq!(verdict(body, real.plus_millis(DAY)), DryRun::Safe);
+    }
+    assert_eq!(expiring.map(|body| verdict(body, real)), [DryRun::Premature, DryRun::Premature]);
+}
+
+#[test]
+fn downtime_confirms_itself_and_a_lock_set_meanwhile_lasts_its_full_time() {
+    let mut group = ticking();
+    let default =
+        Some(DefaultRetention { mode: RetentionMode::Compliance, period: RetentionPeriod::Days(5) });
+    run(&mut group, PutBucketLock { bucket: BUCKET, lock: BucketLock { default } });
+    skip(&mut group, 3 * DAY);
+    let removal = delete("a", Some(add(&mut group, None)));
+    for hours in 0..5 * 24 {
+        assert_eq!(clock(&group).doubt(group.now).is_some(), hours < 3 * 24, "{hours}");
+        assert_eq!(group.run(removal.clone().into()), Err(Refusal::VersionLocked));
+        skip(&mut group, HOUR);
+    }
+    skip(&mut group, HOUR);
+    run(&mut group, removal);
+}
+
+#[test]
+fn no_command_from_before_a_correction_applies_after_it() {
+    let mut group = ticking();
+    let (real, applied) = (group.now, dated(&group, put("a", NewData::Empty).into()));
+    group.apply(&applied).expect("it is done");
+    skip(&mut group, YEAR);
+    let in_flight = dated(&group, put("b", NewData::Empty).into());
+    read_clock(&mut group, real, None);
+    assert_eq!(group.apply(&applied), Err(Refusal::Expired), "its outcome was forgotten");
+    assert_eq!(group.apply(&in_flight), Err(Refusal::DeadlineTooLate));
+    assert_eq!(clock(&group).doubt(real), None);
+}
+
+#[test]
+fn a_clock_in_the_past_sets_nothing_back() {
+    let mut group = ticking();
+    for jump in [0, YEAR] {
+        skip(&mut group, jump);
+        let before = clock(&group);
+        run(&mut group, AdjustTime::Retract(Timestamp::from_millis(49 * YEAR)));
+        assert_eq!(clock(&group), before);
+    }
+}
+
+#[test]
+fn upkeep_does_not_wait_for_an_abandoned_time() {
+    let take_scheduled = |group: &mut Group, name| {
+        let slot = listed(group).schedules[0].1.open_slot(group.now).expect("a snapshot is due");
+        run(
+            group,
+            change(SnapshotChange::TakeScheduled { schedule: named("often"), slot, name: named(name) }),
+        );
+        run(group, change(SnapshotChange::Expire));
+    };
+    let mut group = ticking();
+    let real = group.now;
+    skip(&mut group, YEAR);
+    run(&mut group, HoldGarbage { holder: 1 });
+    run(&mut group, Discard { data: vec![(data(1), 5)] });
+    for body in [schedule("often", 1, false), create_queue(QUEUE), send(1)] {
+        run(&mut group, body);
+    }
+    take_scheduled(&mut group, "future");
+
+    confirm(&mut group, real);
+    skip(&mut group, HOUR + HoldGarbage::LIFETIME_MILLIS);
+    let entry = group.answer(&ListGarbage { before: group.now, limit: 1 })[0].entry;
+    run(&mut group, Reclaim { entry, reclaimed: 0 });
+    take_scheduled(&mut group, "present");
+    assert_eq!(group.run(drop_named("future")), Err(Refusal::NoSuchSnapshot));
+    run(&mut group, drop_named("present"));
+    run(&mut group, send(1));
+    assert!(matches!(run(&mut group, receive(1)), Done::Received(receipts) if receipts.len() == 1));
+}
+
+proptest! {
+    #[test]
+    fn whatever_years_the_clock_shows_expiry_keeps_to_real_time_and_the_right_clock_heals(
+        steps in prop::collection::vec((0..10 * HOUR, 0..4u64), 1..12),
+    ) {
+        let mut group = ticking();
+        let mut real = group.now;
+        for (passed, years_ahead) in steps {
+            real = real.plus_millis(passed);
+            read_clock(&mut group, real.plus_millis(years_ahead * YEAR), None);
+            prop_assert!(clock(&group).expiry_time() <= real.plus_millis(Command::LIFETIME_MILLIS_MAX));
+            prop_assert!(clock(&group).time <= real.plus_millis(years_ahead * YEAR + Command::LIFETIME_MILLIS_MAX));
+        }
+    }
+}
+
+#[test]
+fn the_bytes_of_clocks_are_golden() {
+    let mut group = ticking();
+    skip(&mut group, 2 * YEAR);
+    read_clock(&mut group, Timestamp::from_millis(51 * YEAR), None);
+    let (level, clock) = (FormatLevel::Six, clock(&group));
+    let record =
+        GroupRecord { time: clock.time, level, clock_history: clock.history, ..GroupRecord::default() };
+    let all = [
+        ("command: tick", command(AdjustTime::Tick.into())),
+        ("command: retract", command(AdjustTime::Retract(Timestamp(5)).into())),
+        ("command: confirm", command(AdjustTime::Confirm(Timestamp(6)).into())),
+        ("record: group", record_at(level, record)),
+        ("query: clock", query(GetGroupClock)),
+        ("answer: clock", answer_at(level, Answer::GetGroupClock(clock))),
+    ];
+    pinned(&all, &expect_file!["../golden/level-6-clock.txt"]);
+}
