@@ -16,8 +16,10 @@ use esker_backup::{
 use esker_cli::{ConnectionArgs, FormatArgs};
 use esker_client::{Client, Method, Policy, Request};
 use esker_env::{OsRandom, Random as _};
+use esker_index::clock::is_far_ahead;
 use esker_index::command::HoldGarbage;
-use esker_types::{BlobId, ClusterId, GroupId};
+use esker_s3::times::parse_amz_date;
+use esker_types::{BlobId, ClusterId, GroupId, Timestamp};
 use futures::TryStreamExt as _;
 use hyper::body::Bytes;
 use std::num::NonZeroUsize;
@@ -88,6 +90,10 @@ impl Backup {
                 "the backup is incomplete: the cluster no longer has the data of what is listed. All else was saved. If the data is gone for good, run `esker accept-loss`".to_owned(),
             ));
         }
+        if let Err(error) = refuse_misdated(&repository, &catalog).await {
+            esker_cli::terminal::answer(&render(&outcome));
+            return Err(error);
+        }
         if let Some(keep) = self.keep {
             match prune(&repository, &catalog, &copied, keep).await {
                 Ok(pruned) => outcome.pruned = Some(pruned),
@@ -101,6 +107,24 @@ impl Backup {
         }
         Ok(render(&outcome))
     }
+}
+
+/// Backups are ordered by the store's time, so those from before it was set back would hide all later ones.
+async fn refuse_misdated(repository: &Repository, fresh: &Catalog) -> Result<(), BackupError> {
+    let now = fresh.time.max(crate::clock::clock().now());
+    let mut names = repository.names().await?;
+    names.retain(|name| {
+        let second = name.split('-').next().and_then(parse_amz_date);
+        second.is_some_and(|second| is_far_ahead(Timestamp::from_millis(second * 1000), now))
+    });
+    if names.is_empty() {
+        return Ok(());
+    }
+    Err(BackupError::Refused(format!(
+        "the backup was saved, but a restore would prefer those that are dated in the future: {}. Move these files out of \
+         the repository's folder `backups`, or use a new repository",
+        names.join(", ")
+    )))
 }
 
 async fn prune(
