@@ -10,8 +10,8 @@ pub trait Clock: Send + Sync + Debug {
     /// The wall clock. It may jump in both directions; never measure a duration with it.
     fn now(&self) -> Timestamp;
 
-    /// This machine's own wall clock. It differs from [`now`](Self::now) for a clock that shows a group's time, which is never
-    /// set back.
+    /// The time of day, as the machines' own clocks show it. It differs from [`now`](Self::now) for a clock that shows a
+    /// group's time, which can stay ahead after a wrong clock was corrected.
     fn local_now(&self) -> Timestamp {
         self.now()
     }

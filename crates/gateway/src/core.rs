@@ -7,6 +7,7 @@ use crate::settings::Settings;
 use crate::throttle::Throttle;
 use esker_objects::Objects;
 use esker_objects::jobs::JobApi;
+use esker_types::Timestamp;
 use std::ops::Deref;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
@@ -27,6 +28,14 @@ pub(crate) struct Core {
     pub(crate) jobs: OnceLock<Arc<dyn JobApi>>,
     /// Cancelled when shutdown begins, which does not wait for long polls and watches.
     pub(crate) stopping: CancellationToken,
+}
+
+impl Core {
+    /// The time of day, by which signatures, credentials and clients' dates are judged. It hides [`Objects::now`], the
+    /// cluster's logical time, which a wrong clock may have left years ahead.
+    pub(crate) fn now(&self) -> Timestamp {
+        self.objects.clock.local_now()
+    }
 }
 
 impl Deref for Core {

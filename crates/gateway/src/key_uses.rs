@@ -36,7 +36,7 @@ impl KeyUses {
         if !matches!(signed.caller.principal, Principal::User(_)) {
             return;
         }
-        let (directory, now) = (self.objects.identities.latest(), self.objects.now());
+        let (directory, now) = (self.objects.identities.latest(), self.objects.clock.local_now());
         if directory.access_key(&signed.access_key).is_some_and(|key| key.is_use_news(now)) {
             self.pending().insert(signed.access_key.clone(), KeyUse::new(now, service));
         }

@@ -2,9 +2,10 @@
 
 use async_trait::async_trait;
 use esker_env::{Clock, Random};
+use esker_index::clock::{ClockDoubt, GroupClock};
 use esker_index::command::CommandBody;
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, GetGroups, GetTopology, Groups, Query, TypedQuery};
+use esker_index::query::{Answer, GetGroupClock, GetGroups, GetTopology, Groups, Query, TypedQuery};
 use esker_types::{FormatLevel, GroupId, NodeId, RequestId, Timestamp};
 use futures::FutureExt as _;
 use std::time::Duration;
@@ -85,6 +86,21 @@ pub trait MetadataExt: Metadata {
             Q::take_answer(answer?)
                 .ok_or_else(|| MetadataError::Failed("it answered another kind of query".to_owned()))
         })
+    }
+
+    /// Why nothing in a group may expire by the cluster's time `now`, while the time of day is `reading`.
+    fn clock_doubt(
+        &self,
+        group: GroupId,
+        now: Timestamp,
+        reading: Timestamp,
+    ) -> impl Future<Output = Result<Option<ClockDoubt>, MetadataError>> + Send {
+        async move {
+            let detects_jumps = self.level(group) >= FormatLevel::Six;
+            let clock =
+                if detects_jumps { self.ask(group, GetGroupClock).await? } else { GroupClock::default() };
+            Ok(clock.advanced(now).doubt(reading))
+        }
     }
 
     /// The cluster's groups. Linearizable.

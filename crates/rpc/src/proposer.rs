@@ -71,6 +71,12 @@ impl Proposer {
         self.metadata.groups().await
     }
 
+    /// Whether a group's data may expire by `now`, which [`now`](Self::now) returned. Work that decides about expiry outside
+    /// the index must ask this, and then keep to that time.
+    pub async fn may_expire_by(&self, group: GroupId, now: Timestamp) -> Result<bool, MetadataError> {
+        Ok(self.metadata.clock_doubt(group, now, self.clock.local_now()).await?.is_none())
+    }
+
     /// Random bits, for the ids of versions that a command makes.
     pub fn entropy(&self) -> u64 {
         self.random.u64()

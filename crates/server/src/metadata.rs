@@ -44,6 +44,12 @@ pub(crate) async fn start(
     chosen.engine_is_new = index == IndexState::Begun;
     chosen.full_segment_age_max = Some(std::time::Duration::from_secs(5));
     chosen.log_is_lost = damaged_log::is_lost(&*world.disk, dir)?;
+    chosen.confirmed_time = settings.confirmed_time;
+    if settings.confirmed_time.is_some_and(|time| !esker_index::clock::agree(time, world.clock.now())) {
+        tracing::warn!(
+            "--confirm-time is over an hour from this machine's clock, and confirms nothing: correct or remove it"
+        );
+    }
     chosen.address = settings.cluster.address();
     if alone {
         // No follower could miss entries, and entries carry small objects: this bounds the log to a few hundred

@@ -164,7 +164,7 @@ impl Clock for LateClock {
     }
 
     fn local_now(&self) -> Timestamp {
-        self.own.local_now()
+        self.known.get().unwrap_or(&self.own).local_now()
     }
 
     fn monotonic(&self) -> Duration {

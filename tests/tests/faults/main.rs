@@ -11,6 +11,7 @@ mod abandoned;
 mod absences;
 mod backup_bucket;
 mod backup_pruning;
+mod clock_jumps;
 mod clocks;
 mod damage;
 mod disk_nodes;

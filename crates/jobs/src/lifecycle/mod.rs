@@ -17,6 +17,7 @@ mod tests;
 use crate::job::{LeaderJob, Pause};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
+use esker_index::clock::is_far_ahead;
 use esker_index::query::{LifecycleBucket, ListLifecycleBuckets};
 use esker_rpc::Proposer;
 use esker_s3::lifecycle::{Calendar, LifecycleConfiguration};
@@ -95,10 +96,13 @@ impl Lifecycle {
         let rules =
             LifecycleConfiguration::from_stored(&bucket.rules).ok_or(Interrupted::UnexpectedAnswer)?;
         let now = self.proposer.now();
-        if schedule::next_walk(&bucket, &rules, self.calendar).is_none_or(|at| at > now) {
+        let is_misdated = bucket.walk.as_ref().is_some_and(|walk| is_far_ahead(walk.began, now));
+        let is_due =
+            is_misdated || schedule::next_walk(&bucket, &rules, self.calendar).is_some_and(|at| at <= now);
+        if !is_due || !self.proposer.may_expire_by(self.group, now).await? {
             return Ok(());
         }
-        let turn = Walk::new(self, &bucket, &rules).take_turn().await?;
+        let turn = Walk::new(self, &bucket, &rules, now).take_turn().await?;
         self.is_behind |= turn == Turn::Unfinished;
         Ok(())
     }

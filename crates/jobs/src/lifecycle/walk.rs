@@ -57,6 +57,8 @@ pub(super) struct Walk<'a> {
     job: &'a Lifecycle,
     bucket: &'a LifecycleBucket,
     rules: &'a LifecycleConfiguration,
+    /// When this turn began. The clock is not read again, because it may jump.
+    now: Timestamp,
     state: LifecycleWalk,
     tally: Tally,
     /// The position of the bucket's slowest replication when this turn began.
@@ -69,18 +71,19 @@ impl<'a> Walk<'a> {
         job: &'a Lifecycle,
         bucket: &'a LifecycleBucket,
         rules: &'a LifecycleConfiguration,
+        now: Timestamp,
     ) -> Walk<'a> {
         let begun = bucket.walk.clone();
         let begun = begun.filter(|walk| walk.settings == bucket.settings && walk.position.is_some());
-        let state = begun.unwrap_or_else(|| LifecycleWalk {
+        let state = begun.unwrap_or(LifecycleWalk {
             settings: bucket.settings,
-            began: job.proposer.now(),
+            began: now,
             sequence: bucket.sequence,
             versions: bucket.versions,
             next_due: None,
             position: None,
         });
-        Walk { job, bucket, rules, state, tally: Tally::default(), replicated: None }
+        Walk { job, bucket, rules, now, state, tally: Tally::default(), replicated: None }
     }
 
     pub(super) async fn take_turn(mut self) -> Result<Turn, Interrupted> {
@@ -142,12 +145,7 @@ impl<'a> Walk<'a> {
     }
 
     fn judge(&self) -> Judge<'a> {
-        Judge {
-            rules: self.rules,
-            calendar: self.job.calendar,
-            now: self.job.proposer.now(),
-            replicated: self.replicated,
-        }
+        Judge { rules: self.rules, calendar: self.job.calendar, now: self.now, replicated: self.replicated }
     }
 
     /// Notes that something is due then.
@@ -167,7 +165,7 @@ impl<'a> Walk<'a> {
                 let due = self.rules.upload_due(key.as_str(), record.initiated, self.job.calendar);
                 match due.map(|due| due.at) {
                     None => {}
-                    Some(at) if at > self.job.proposer.now() => self.look_at(at),
+                    Some(at) if at > self.now => self.look_at(at),
                     Some(_) => {
                         let abort = AbortUpload { target: Target { bucket, key }, upload };
                         self.tally.aborted += self.act(abort.into(), Vec::new()).await?;
@@ -287,13 +285,13 @@ impl<'a> Walk<'a> {
         match self.propose(command).await? {
             Ok(Done::Batch { outcomes }) => {
                 if outcomes.iter().any(Result::is_err) {
-                    self.look_at(self.job.calendar.next_midnight(self.job.proposer.now()));
+                    self.look_at(self.job.calendar.next_midnight(self.now));
                 }
                 Ok(outcomes.iter().filter(|outcome| outcome.is_ok()).count())
             }
             Ok(_) => Ok(1),
             Err(Refusal::VersionMoved) => {
-                self.look_at(self.job.calendar.next_midnight(self.job.proposer.now()));
+                self.look_at(self.job.calendar.next_midnight(self.now));
                 Ok(0)
             }
             // It was completed or aborted meanwhile.

@@ -3,6 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use esker_index::clock::agree;
 use esker_types::Timestamp;
 
 /// The bound rises this many times slower than the monotonic clock, so that a correct clock overtakes it.
@@ -10,8 +11,8 @@ const SLOWNESS: u32 = 2;
 
 /// The line that begins at an applied command's time and rises slowly. Commands that are applied later lift it.
 ///
-/// It is based on applied commands alone. What a node hears from others may be wrong for a moment, and the group's time can't
-/// be set back.
+/// It is based on applied commands alone. What a node hears from others may be wrong for a moment, and the group's time is
+/// set back only after large errors.
 #[derive(Debug, Default)]
 pub(super) struct Floor {
     /// A time that was applied, and when it was seen first, by the monotonic clock.
@@ -25,7 +26,8 @@ impl Floor {
         let (time, at) = *begin;
         let passed = monotonic.saturating_sub(at) / SLOWNESS;
         let risen = Timestamp(time.0.saturating_add(u64::try_from(passed.as_micros()).unwrap_or(u64::MAX)));
-        if applied <= risen {
+        let was_set_back = applied < time && !agree(applied, time);
+        if applied <= risen && !was_set_back {
             return risen;
         }
         *begin = (applied, monotonic);

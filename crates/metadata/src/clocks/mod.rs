@@ -1,12 +1,13 @@
 //! Time in a group: which clock dates its commands, and how a node with a wrong clock still knows that time.
 //!
 //! The leader dates commands. If its clock is ahead of its quorum's, it stops doing so and hands leadership over. If its
-//! clock is behind, it continues from the group's logical time, which never goes back, until another node leads. Followers
+//! clock is behind, it continues from the group's logical time until another node leads. Followers
 //! take the time from the leader, so deadlines are set by the same clock that enforces them.
 //!
 //! A lone node has no other clock to compare its own with. If that clock was ahead and is corrected, the group's time is
 //! ahead of it. The group's time then runs at half speed until the clock catches up. If it stood still, no deadline would
-//! pass and no garbage would become old enough to be deleted.
+//! pass and no garbage would become old enough to be deleted. Meanwhile requests are served by the *time of day*, which is
+//! what most of the nodes' clocks show. [`esker_index::clock`] deals with errors too large to wait out.
 
 mod floor;
 mod samples;
@@ -16,7 +17,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use esker_env::Clock;
-use esker_types::{NodeId, Timestamp};
+use esker_types::{GroupId, NodeId, Timestamp};
 use openraft::ServerState;
 
 use crate::node::{Observer, votes_alone};
@@ -25,6 +26,21 @@ use crate::rows::GroupRows;
 use floor::Floor;
 use samples::{RoundTrip, differ};
 pub(crate) use samples::{Samples, Trust};
+
+/// What a leader tells its followers about the time.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Reading {
+    /// The group's time; 0 if the leader can't tell.
+    pub(crate) time: Timestamp,
+    /// How far that is ahead of the time of day.
+    pub(crate) ahead_micros: u64,
+}
+
+impl Reading {
+    fn time_of_day(self) -> Timestamp {
+        Timestamp(self.time.0.saturating_sub(self.ahead_micros))
+    }
+}
 
 /// The time of one group, as this node knows it.
 ///
@@ -39,7 +55,7 @@ pub(crate) struct GroupTime {
     /// Set once the replica runs.
     replica: OnceLock<Observer>,
     /// The group's time at a moment of the monotonic clock.
-    anchor: Mutex<Option<(Timestamp, Duration)>>,
+    anchor: Mutex<Option<(Reading, Duration)>>,
     /// How late it is at least, by what was applied.
     floor: Floor,
 }
@@ -90,18 +106,26 @@ impl GroupTime {
 
     /// The time by which this node may date what it leads: its clock's, or the group's if that is later.
     pub(crate) fn leader_time(&self) -> Option<Timestamp> {
+        self.leader_reading().map(|reading| reading.time)
+    }
+
+    /// The same with the time of day.
+    pub(crate) fn leader_reading(&self) -> Option<Reading> {
         match self.judge()? {
             Trust::Trusted | Trust::Behind { .. } => {}
             Trust::Ahead { .. } | Trust::Unknown => return None,
         }
-        let now = self.clock.now().max(self.floor.rise(self.rows.time(), self.clock.monotonic()));
-        self.follow(now);
-        Some(now)
+        let (own, monotonic) = (self.clock.now(), self.clock.monotonic());
+        let time = own.max(self.floor.rise(self.rows.clock().time, monotonic));
+        let time_of_day = if differ(time, own) { self.samples.upper_median(own, monotonic) } else { time };
+        let reading = Reading { time, ahead_micros: time.0.saturating_sub(time_of_day.0) };
+        self.follow(reading);
+        Some(reading)
     }
 
     /// Takes the group's time from its leader.
-    pub(crate) fn follow(&self, leader: Timestamp) {
-        if leader != Timestamp(0) {
+    pub(crate) fn follow(&self, leader: Reading) {
+        if leader.time != Timestamp(0) {
             let anchor = Some((leader, self.clock.monotonic()));
             *self.anchor.lock().unwrap_or_else(PoisonError::into_inner) = anchor;
         }
@@ -118,24 +142,35 @@ impl GroupTime {
         clock.is_some_and(|clock| !differ(clock, time))
     }
 
-    fn anchored(&self) -> Option<Timestamp> {
-        let (time, at) = (*self.anchor.lock().unwrap_or_else(PoisonError::into_inner))?;
+    fn anchored(&self) -> Option<Reading> {
+        let (reading, at) = (*self.anchor.lock().unwrap_or_else(PoisonError::into_inner))?;
         let since = self.clock.monotonic().saturating_sub(at);
-        Some(Timestamp(time.0.saturating_add(u64::try_from(since.as_micros()).unwrap_or(u64::MAX))))
+        let time = reading.time.0.saturating_add(u64::try_from(since.as_micros()).unwrap_or(u64::MAX));
+        Some(Reading { time: Timestamp(time), ..reading })
     }
 }
 
 impl Clock for GroupTime {
     fn now(&self) -> Timestamp {
         let leading = self.leader_time();
-        leading.or_else(|| self.anchored()).unwrap_or_else(|| match self.judge() {
+        leading.or_else(|| Some(self.anchored()?.time)).unwrap_or_else(|| match self.judge() {
             Some(Trust::Ahead { median }) => median,
             _ => self.clock.now(),
         })
     }
 
     fn local_now(&self) -> Timestamp {
-        self.clock.local_now()
+        let own = self.clock.local_now();
+        // The clock of a further group is group 0.
+        if self.rows.group() != GroupId::DIRECTORY {
+            return own;
+        }
+        // Every request asks, so the quorum's clocks are compared only if this one has departed from the last reading.
+        let last = self.anchored().map(Reading::time_of_day);
+        last.filter(|last| !differ(*last, own))
+            .or_else(|| self.leader_reading().map(Reading::time_of_day))
+            .or(last)
+            .unwrap_or_else(|| self.now())
     }
 
     fn monotonic(&self) -> Duration {

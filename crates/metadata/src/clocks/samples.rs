@@ -73,6 +73,17 @@ impl Samples {
         Some(Timestamp(u64::try_from(now.max(0)).unwrap_or(u64::MAX)))
     }
 
+    /// The median of this node's clock and those it heard lately. A tie goes to the later one, so that one slow clock of
+    /// two can't outvote the group's time.
+    pub(crate) fn upper_median(&self, own: Timestamp, monotonic: Duration) -> Timestamp {
+        let peers: Vec<NodeId> =
+            self.peers.lock().unwrap_or_else(PoisonError::into_inner).keys().copied().collect();
+        let mut clocks: Vec<Timestamp> =
+            peers.into_iter().filter_map(|peer| self.estimate(peer, monotonic)).chain([own]).collect();
+        clocks.sort_unstable();
+        clocks[clocks.len() / 2]
+    }
+
     /// Compares a leader's clock with those of the voters, its own among them if it votes. A tie of two goes to the
     /// earlier one: time that went ahead can't be taken back.
     pub(crate) fn judge(

@@ -14,6 +14,9 @@ pub struct AppendRequest {
     /// The group's time, in microseconds since the epoch; 0 if the leader doesn't trust its clock, and with entries.
     #[prost(uint64, tag = "5")]
     pub clock_micros: u64,
+    /// How far that time is ahead of the time of day, in microseconds.
+    #[prost(uint64, tag = "6")]
+    pub ahead_micros: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AppendReply {

@@ -19,7 +19,7 @@ use openraft::raft::{
 use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
-use crate::clocks::GroupTime;
+use crate::clocks::{GroupTime, Reading};
 use crate::log::Retention;
 use crate::network::followers::Lacks;
 use crate::network::{
@@ -210,7 +210,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         // openraft allows as much for entries as for a heartbeat. What they would tell of the time may be old on arrival.
         let timeout = match rpc.entries.is_empty() {
             true => {
-                message.clock_micros = time.leader_time().map_or(0, Timestamp::micros);
+                let Reading { time, ahead_micros } = time.leader_reading().unwrap_or_default();
+                (message.clock_micros, message.ahead_micros) = (time.micros(), ahead_micros);
                 option.soft_ttl()
             }
             false => ENTRIES_TIMEOUT,

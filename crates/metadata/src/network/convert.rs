@@ -19,6 +19,7 @@ pub(crate) fn append_request(request: &AppendEntriesRequest<TypeConfig>) -> prot
         leader_commit: encode_option(request.leader_commit.as_ref()),
         entries: request.entries.iter().map(Encoded::encode).collect(),
         clock_micros: 0,
+        ahead_micros: 0,
     }
 }
 

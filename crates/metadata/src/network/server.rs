@@ -15,6 +15,7 @@ use openraft::raft::{AppendError, VoteRequest};
 use prost::Message as _;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::clocks::Reading;
 use crate::network::group_header::group_of;
 use crate::network::{
     MESSAGE_BYTES_MAX, convert, divergence, fetch_rows, first_vote, heartbeat, take_snapshot,
@@ -211,7 +212,7 @@ impl Handler for RaftService {
 }
 
 async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::AppendReply, Status> {
-    let clock = Timestamp(message.clock_micros);
+    let clock = Reading { time: Timestamp(message.clock_micros), ahead_micros: message.ahead_micros };
     let bytes = message.entries.iter().map(|entry| entry.len() as u64).sum();
     let request = convert::read_append_request(message).map_err(malformed)?;
     if !request.entries.is_empty() && !group.has_room_for_entries(bytes) {

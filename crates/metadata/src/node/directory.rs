@@ -58,12 +58,17 @@ impl Group {
     /// Proposes a command of this node's own. Its id comes from the node and the command, so proposing it twice within a
     /// microsecond is a retry.
     pub(crate) async fn propose_own(&self, body: CommandBody) -> Result<Outcome, MetadataError> {
-        let deadline = self.time().now().plus_millis(LIFETIME.as_secs() * 1000);
+        let command = self.own_command(body, self.time().now());
+        self.propose(&command, command.encode()).await
+    }
+
+    pub(super) fn own_command(&self, body: CommandBody, now: Timestamp) -> Command {
+        let deadline = now.plus_millis(LIFETIME.as_secs() * 1000);
         let mut command =
             Command { request: RequestId(Uuid::nil()), deadline, proposed_at: Timestamp(0), body };
         let mut digest = esker_index::hash::Fnv::new();
         digest.update(&command.encode());
         command.request = RequestId(Uuid::from_u64_pair(self.node().0, digest.finish()));
-        self.propose(&command, command.encode()).await
+        command
     }
 }

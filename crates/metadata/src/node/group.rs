@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use esker_env::Clock;
+use esker_index::clock::agree;
 use esker_rpc::metadata::MetadataError;
 use esker_types::{GroupId, NodeId, Timestamp};
 use esker_wal::Wal;
@@ -36,6 +37,8 @@ pub(crate) struct Group {
     pause: Pause,
     /// The last proposal time that this node gave out, in microseconds.
     last_proposed_at: AtomicU64,
+    /// Held from the dry run of a command until it is applied.
+    pub(super) dry_runs: tokio::sync::Mutex<()>,
     pub(super) parts: SharedParts,
 }
 
@@ -108,6 +111,7 @@ impl Group {
             lost_entries: LostEntries::default(),
             pause: Pause::default(),
             last_proposed_at: AtomicU64::new(0),
+            dry_runs: tokio::sync::Mutex::default(),
             parts,
         })
     }
@@ -172,11 +176,15 @@ impl Group {
     }
 
     /// The time for a new proposal, if this replica leads and its clock is to be trusted: whole milliseconds, and
-    /// never less than for the one before.
+    /// never less than for the one before, unless the time was set back.
     pub(super) fn proposal_time(&self) -> Option<Timestamp> {
         let now = self.time.leader_time()?;
         let now = Timestamp::from_millis(now.millis());
         let before = self.last_proposed_at.fetch_max(now.micros(), Ordering::Relaxed);
+        if before > now.micros() && !agree(Timestamp(before), now) {
+            self.last_proposed_at.store(now.micros(), Ordering::Relaxed);
+            return Some(now);
+        }
         Some(Timestamp(now.micros().max(before)))
     }
 

@@ -23,6 +23,7 @@ mod settings;
 mod start;
 mod status;
 mod telemetry;
+mod timekeeping;
 
 pub(crate) use directory::Listing;
 pub(crate) use group::{Group, NotDone, Trace};

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use esker_env::Clock;
+use esker_index::clock::is_far_ahead;
 use esker_index::command::{Command, Guard};
 use esker_index::outcome::{Outcome, Refusal};
 use esker_rpc::metadata::MetadataError;
@@ -40,8 +41,23 @@ impl Group {
             return Err(corrupt());
         }
         let encoded = self.without_traces(command).unwrap_or(encoded);
-        let dated = CommandBytes(Command::date(encoded, now));
-        let written = tokio::time::timeout(left, self.raft().client_write(dated)).await;
+        let dated = Command::date(encoded, now);
+        // The rare paths are boxed to keep every proposal's future small.
+        if command.body.time_adjustment().is_none() {
+            if self.due_adjustment(now, None).is_some() {
+                Box::pin(self.adjust_time_first(left)).await?;
+            }
+            let reading = self.time().local_now();
+            if is_far_ahead(now, reading) {
+                return Box::pin(self.commit_after_dry_run(dated, reading, left)).await;
+            }
+        }
+        self.commit(dated, left).await
+    }
+
+    /// Logs a dated command, and waits for its outcome.
+    pub(super) async fn commit(&self, dated: Bytes, left: Duration) -> Result<Outcome, NotDone> {
+        let written = tokio::time::timeout(left, self.raft().client_write(CommandBytes(dated))).await;
         let unknown = |why: &str| NotDone::Failed(MetadataError::Unknown(why.to_owned()));
         match written.map_err(|_| unknown("the command was not applied in time"))? {
             Ok(response) => match response.data {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use esker_env::Clock;
 use esker_kv::Engine;
 use esker_rpc::transport::{Incoming, Network};
-use esker_types::NodeId;
+use esker_types::{NodeId, Timestamp};
 use esker_wal::Wal;
 use uuid::Uuid;
 
@@ -73,6 +73,8 @@ pub struct Settings {
     pub engine_is_new: bool,
     /// Whether the log is an empty one in place of one that was lost. The start then waits for all other members.
     pub log_is_lost: bool,
+    /// The current time according to an operator. It confirms the clock while the two agree.
+    pub confirmed_time: Option<Timestamp>,
 
     /// What to do if group 0 is empty.
     pub formation: Formation,
@@ -118,6 +120,7 @@ impl Settings {
             known_nodes: BTreeMap::new(),
             engine_is_new: false,
             log_is_lost: false,
+            confirmed_time: None,
 
             formation: Formation::Alone,
             election_timeout_min: Duration::from_millis(500),

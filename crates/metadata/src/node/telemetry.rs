@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use esker_env::Clock;
+use esker_index::clock::ClockDoubt;
 use esker_index::query::GroupSummary;
 use esker_metric::{Metric, label, label_of, node_gauge};
 use esker_rpc::metadata::MetadataError;
@@ -30,6 +31,7 @@ const COMMIT_LAG_ENTRIES: &str = "esker_metadata_commit_lag_entries";
 const APPLY_LAG_ENTRIES: &str = "esker_metadata_apply_lag_entries";
 const LAG_ENTRIES: &str = "esker_metadata_lag_entries";
 const INCOMPLETE_MEMBERS: &str = "esker_metadata_incomplete_members";
+const UNCONFIRMED_TIME: &str = "esker_metadata_unconfirmed_time_seconds";
 const REPAIRS: &str = "esker_metadata_repairs";
 const GARBAGE_ENTRIES: &str = "esker_metadata_garbage_entries";
 const GARBAGE_BYTES: &str = "esker_metadata_garbage_bytes";
@@ -74,6 +76,7 @@ pub const METRICS: &[Metric] = &[
         "Members that lost log entries they had acknowledged, as seen by the leader; 0 on other nodes",
     )
     .by(GROUP),
+    Metric::gauge(UNCONFIRMED_TIME, "How far the group's time has jumped or is ahead of the clock; 0 once the clock is corrected or confirmed with `--confirm-time`").by(GROUP),
     Metric::gauge(REPAIRS, "Late replicas that are waiting for repair, as this node knows").by(GROUP),
     Metric::gauge(
         GARBAGE_ENTRIES,
@@ -107,6 +110,7 @@ pub(crate) fn show(group: &Group) {
     gauge(&group.parts.wal, group.id(), APPLY_BUSY_RATIO).set(group.apply_busy());
     set(group, LEADS, u64::from(status.role == Role::Leader));
     set(group, HAS_LEADER, u64::from(status.leader.is_some()));
+    set(group, UNCONFIRMED_TIME, group.clock_doubt().map_or(0, ClockDoubt::seconds));
     set(group, TERM, status.term);
     set(group, VOTERS, status.voters.len() as u64);
     set(group, LOG_ENTRIES, status.log_entries());

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
+use esker_index::clock::GroupClock;
 use esker_index::codec::Malformed;
 use esker_index::keys::{self, RowKind};
 use esker_index::records::{GroupRecord, Record};
@@ -54,8 +55,8 @@ pub(crate) struct GroupRows {
     next_generation: AtomicU64,
     /// The number of log entries that are applied: one more than the last one's index.
     applied_entries: watch::Sender<u64>,
-    /// The group's logical time, in microseconds.
-    time: AtomicU64,
+    /// The group's logical time.
+    clock: RwLock<GroupClock>,
     /// The number of the group's format level.
     level: AtomicU16,
     /// The queries that wait for a row.
@@ -95,7 +96,7 @@ impl GroupRows {
             current: RwLock::new(Arc::new(RowsView { rows, pointer })),
             next_generation,
             applied_entries,
-            time: AtomicU64::new(record.time.0),
+            clock: RwLock::new(record.clock()),
             level: AtomicU16::new(record.level.number()),
             waiters: Waiters::default(),
         })
@@ -114,7 +115,7 @@ impl GroupRows {
         let rows = StoredRows::new(engine.view()?, spaces);
         let next_generation = AtomicU64::new(pointer.generation + 1);
         let current = RwLock::new(Arc::new(RowsView { rows, pointer }));
-        let (applied_entries, time) = (watch::Sender::new(0), AtomicU64::new(0));
+        let (applied_entries, clock) = (watch::Sender::new(0), RwLock::default());
         let level = AtomicU16::new(FormatLevel::default().number());
         let waiters = Waiters::default();
         Ok(GroupRows {
@@ -124,7 +125,7 @@ impl GroupRows {
             current,
             next_generation,
             applied_entries,
-            time,
+            clock,
             level,
             waiters,
         })
@@ -139,8 +140,8 @@ impl GroupRows {
     }
 
     /// The group's logical time: that of the last command that was applied.
-    pub(crate) fn time(&self) -> Timestamp {
-        Timestamp(self.time.load(Ordering::Relaxed))
+    pub(crate) fn clock(&self) -> GroupClock {
+        *self.clock.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The group's format level, as of the last command that was applied.
@@ -189,7 +190,9 @@ impl GroupRows {
             std::mem::replace(&mut *self.current.write().unwrap_or_else(PoisonError::into_inner), rows);
         // Closing a view may take the engine a while.
         drop(before);
-        self.time.fetch_max(record.time.0, Ordering::Relaxed);
+        if record.time != Timestamp(0) {
+            *self.clock.write().unwrap_or_else(PoisonError::into_inner) = record.clock();
+        }
         // Last: whoever waits for an entry reads the rows next.
         self.applied_entries.send_replace(entries);
         Ok(())

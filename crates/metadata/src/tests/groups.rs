@@ -1,16 +1,17 @@
 //! Further groups: founded, moved and deleted as group 0 lists them.
 
+use esker_index::clock::agree;
 use esker_index::command::{ChangeGroup, CommandBody, GroupChange, OpenBucket, RaiseLevel};
-use esker_index::query::{GetBucket, GetGroups};
+use esker_index::query::{GetBucket, GetGroupClock, GetGroups};
 use esker_rpc::MetadataExt as _;
-use esker_rpc::metadata::Metadata as _;
+use esker_rpc::metadata::{Metadata as _, Proposal};
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
 use metrics_exporter_prometheus::PrometheusBuilder;
 
 use crate::Remedy;
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
-use crate::tests::support::{GROUP, proposal, put, until};
+use crate::tests::support::{GROUP, deadline_in, proposal, put, until};
 use crate::{Role, Runtime, Settings};
 
 const FURTHER: GroupId = GroupId(1);
@@ -128,5 +129,39 @@ async fn the_only_voter_of_a_further_group_knows_that_nobody_can_replace_its_row
     };
     assert_eq!(remedy(0), Remedy::RestoreBackup);
     assert_ne!(remedy(1), Remedy::RestoreBackup);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_groups_doubt_a_jump_of_all_clocks_and_follow_its_correction_or_confirmation() {
+    const YEAR_MILLIS: u64 = 365 * 24 * 3_600_000;
+    // An operator has vouched for one year from now, but not for two.
+    let cluster = with_group(&[0, 1, 2], |settings| {
+        settings.confirmed_time = (settings.node == node_id(2)).then(|| deadline_in(YEAR_MILLIS));
+    })
+    .await;
+    write(&cluster, 0, RaiseLevel { level: FormatLevel::Six }.into()).await;
+    let client = cluster.client(0);
+    client.done(RaiseLevel { level: FormatLevel::Six }.into()).await;
+    for (years, confirmed_years) in [(0, 0), (2, 0), (0, 0), (2, 0), (1, 1)] {
+        cluster.clocks.iter().for_each(|clock| clock.set_ahead((years * YEAR_MILLIS).cast_signed()));
+        let (time, expiry_time) =
+            (deadline_in(years * YEAR_MILLIS), deadline_in(confirmed_years * YEAR_MILLIS));
+        for group in [GROUP, FURTHER] {
+            until(&format!("{group:?} is {years} years ahead"), async || {
+                let clock = client.0.ask(group, GetGroupClock).await.unwrap_or_default();
+                clock.history.is_some() && agree(clock.time, time) && agree(clock.expiry_time(), expiry_time)
+            })
+            .await;
+        }
+        until("a write by the cluster's time", async || {
+            let deadline = client.0.group_clock().now().plus_millis(5_000);
+            matches!(
+                client.0.propose(FURTHER, Proposal { deadline, ..proposal(put(BUCKET, "k")) }).await,
+                Ok(Ok(_))
+            )
+        })
+        .await;
+    }
     cluster.shutdown().await;
 }

@@ -45,6 +45,8 @@ async fn a_restarted_node_has_every_acknowledged_write_without_waiting_for_an_el
     assert_eq!(client.0.level(GROUP), FormatLevel::One);
     client.done(RaiseLevel { level: FormatLevel::NEWEST }.into()).await;
     assert_eq!(client.0.level(GROUP), FormatLevel::NEWEST);
+    // The first tick precedes this command, and so can't change the rows later.
+    client.create_bucket("beta").await;
     let before = client.0.state_hash(GROUP).await.unwrap();
     drop(client);
     node.shutdown().await.unwrap();

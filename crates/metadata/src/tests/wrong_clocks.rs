@@ -100,6 +100,7 @@ async fn a_node_with_a_wrong_clock_never_leads_for_long() {
             write(&cluster.client(wrong), bucket, &format!("before-{round}")).await;
         }
         assert_right(cluster.client(wrong).0.group_clock().now(), "the group's clock");
+        assert_right(cluster.client(wrong).0.group_clock().local_now(), "the time of day");
         // One of the other two leads; without the leader there is the wrong clock and a right one.
         cluster.kill(leader).await;
         for round in 0..3 {
@@ -119,6 +120,8 @@ async fn a_lone_nodes_time_goes_on_slowly_when_its_clock_was_ahead_and_is_set_ri
     cluster.clocks[0].set_ahead(HOUR_MILLIS);
     write(&client, bucket, "in-an-hour").await;
     cluster.clocks[0].set_ahead(0);
+
+    assert_right(client.0.group_clock().local_now(), "the time of day");
 
     let (begin, before) = (Instant::now(), client.0.group_clock().now());
     // sleep: time must pass, to see that the group's does

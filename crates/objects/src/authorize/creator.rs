@@ -135,10 +135,10 @@ impl Creator {
     /// `AccessDenied` if the key, user or role no longer counts; `ServiceUnavailable` if this node can't tell.
     pub async fn delegate<'a>(&'a self, objects: &'a Objects) -> Result<Delegate<'a>, S3Error> {
         let directory = objects.identities.refreshed().await?;
-        let mut caller = self.signer.caller(&directory, objects.now());
+        let mut caller = self.signer.caller(&directory, objects.clock.local_now());
         // The key may be newer than what this node knows.
         if caller.is_none() && objects.identities.has_changed_since(directory.version()).await {
-            caller = self.signer.caller(&objects.identities.latest(), objects.now());
+            caller = self.signer.caller(&objects.identities.latest(), objects.clock.local_now());
         }
         let caller = caller.ok_or_else(|| {
             let why = format!("The access key with which {} created the job is no longer valid.", self.arn);
@@ -183,7 +183,7 @@ impl Delegate<'_> {
 
     /// The creator as the sender of a request now.
     pub fn sender(&self) -> Sender<'_> {
-        let (creator, now) = (self.creator, self.objects.now());
+        let (creator, now) = (self.creator, self.objects.clock.local_now());
         let signature = SignedBy {
             version: if creator.is_signature_v2 { SignatureVersion::V2 } else { SignatureVersion::V4 },
             auth_type: if creator.is_presigned { AuthType::Query } else { AuthType::Header },

@@ -47,7 +47,7 @@ pub struct BucketRights<'a> {
 impl Rights {
     /// `head` has what conditions ask of every request, such as the user agent.
     pub fn new(objects: Arc<Objects>, head: Parts, actor: Actor, signed: Authenticated) -> Rights {
-        Rights { at: objects.now(), objects, head, actor, signed }
+        Rights { at: objects.clock.local_now(), objects, head, actor, signed }
     }
 
     /// Whether an operator's action on the cluster is allowed.

@@ -189,6 +189,7 @@ impl Report {
             status.redundancy = redundancy(view, &status, &late, corrupt);
             status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         }
+        status.warnings.extend(self.clock_warning(&status.groups).await);
         status.warnings.extend(busy_groups(&status));
         status.warnings.extend(disks::warnings(&status));
         status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
@@ -198,6 +199,14 @@ impl Report {
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();
         status
+    }
+
+    /// The doubt about the time of group 0, which the other groups follow.
+    async fn clock_warning(&self, groups: &[Group]) -> Option<String> {
+        groups.first().filter(|group| group.quorum)?;
+        let Sources { metadata, clock, .. } = &self.sources;
+        let asked = metadata.clock_doubt(GroupId::DIRECTORY, clock.now(), clock.local_now());
+        timeout(SUMMARY_TIMEOUT, asked).await.ok()?.ok()?.map(|doubt| doubt.to_string())
     }
 
     /// The problem, if this node's index is corrupt.

@@ -159,7 +159,9 @@ impl Clock for Switch {
     }
 
     fn local_now(&self) -> Timestamp {
-        self.own_clock.local_now()
+        self.nodes
+            .chosen()
+            .map_or_else(|| self.own_clock.local_now(), |node| node.serving().clock.local_now())
     }
 
     fn monotonic(&self) -> Duration {

@@ -86,7 +86,7 @@ pub(crate) struct RootRow {
 
 impl RootRow {
     pub(super) fn now(&self) -> Timestamp {
-        self.clock.now()
+        self.clock.local_now()
     }
 
     /// When pairs end that are replaced now: at once where there is nobody else to change.

@@ -5,8 +5,8 @@ use super::pages::PageSettings;
 use super::values::{Size, Time};
 use super::{
     ClusterSettings, Collector, DataDirs, Disks, LifecycleTransitions, NewBuckets, NewStore, RootKeys,
-    Settings, SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, oidc,
-    requests, secrets, signatures, tls,
+    Settings, SettingsError, SettingsSource, UpgradeEnd, WithoutData, clock, console, invalid, key_ring, log,
+    oidc, requests, secrets, signatures, tls,
 };
 use esker_cluster::ErasureMemory;
 use esker_gateway::{RequestLimits, Transitions};
@@ -95,6 +95,7 @@ impl SettingsSource {
             maintenance_bytes_per_second: maintenance_rate,
             cluster,
             upgrade: if self.hold_upgrade == Some(true) { UpgradeEnd::Held } else { UpgradeEnd::ByItself },
+            confirmed_time: clock::confirmed_time(self.confirm_time.as_deref())?,
             log: log::filter(self.log.as_deref())?,
             log_format: self.log_format.unwrap_or_default(),
             access_log: requests::access_log(self.access_log),

@@ -4,6 +4,7 @@
 //! wins. The file is TOML with the flags' names, dashes as underscores; a key that is not a setting is an error.
 
 mod addresses;
+mod clock;
 mod cluster;
 mod complete;
 mod console;
@@ -43,7 +44,7 @@ use esker_s3::bucket_encryption::CustomerKeys;
 use esker_seal::KeyRing;
 use esker_storage::FreeSpace;
 use esker_tls::CertificateFiles;
-use esker_types::VersioningState;
+use esker_types::{Timestamp, VersioningState};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -189,6 +190,7 @@ pub(crate) struct Settings {
     pub(crate) maintenance_bytes_per_second: u64,
     pub(crate) cluster: ClusterSettings,
     pub(crate) upgrade: UpgradeEnd,
+    pub(crate) confirmed_time: Option<Timestamp>,
     /// In the syntax of tracing-subscriber.
     pub(crate) log: String,
     pub(crate) log_format: LogFormat,

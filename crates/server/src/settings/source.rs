@@ -363,6 +363,11 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_HOLD_UPGRADE", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
     pub(super) hold_upgrade: Option<bool>,
 
+    /// Confirm that the clock is right, after it jumped or was wrong: give the current time, such as 2027-01-31T09:30:00Z.
+    /// Locks then end and data expires by the clock. It has no effect unless the clock is within an hour of this time
+    #[arg(long, env = "ESKER_CONFIRM_TIME", value_name = "DATE")]
+    pub(super) confirm_time: Option<String>,
+
     /// What Esker logs: error, warn, info, debug, trace or off. To choose by part, give a filter in the syntax of
     /// tracing-subscriber: warn,esker_storage=debug [default: info]
     #[arg(long, env = "ESKER_LOG", value_name = "LEVEL")]
@@ -514,6 +519,7 @@ impl SettingsSource {
             move_rate: self.move_rate.or(other.move_rate),
             maintenance_rate: self.maintenance_rate.or(other.maintenance_rate),
             hold_upgrade: self.hold_upgrade.or(other.hold_upgrade),
+            confirm_time: self.confirm_time.or(other.confirm_time),
             log: self.log.or(other.log),
             log_format: self.log_format.or(other.log_format),
             access_log: self.access_log.or(other.access_log),

@@ -73,6 +73,9 @@ pub struct ProposeReply {
     /// The leader of a further group, as far as the node knows; otherwise 0.
     #[prost(fixed64, tag = "5")]
     pub leader: u64,
+    /// How far the node's corrected clock is ahead of the time of day, in microseconds.
+    #[prost(uint64, tag = "6")]
+    pub ahead_micros: u64,
     #[prost(oneof = "propose_reply::Result", tags = "1, 2")]
     pub result: ::core::option::Option<propose_reply::Result>,
 }
@@ -104,6 +107,9 @@ pub struct QueryReply {
     /// As in ProposeReply.
     #[prost(fixed64, tag = "5")]
     pub leader: u64,
+    /// As in ProposeReply.
+    #[prost(uint64, tag = "6")]
+    pub ahead_micros: u64,
     #[prost(oneof = "query_reply::Result", tags = "1, 2")]
     pub result: ::core::option::Option<query_reply::Result>,
 }

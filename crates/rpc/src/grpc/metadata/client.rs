@@ -86,8 +86,8 @@ impl RemoteMetadata {
     }
 
     /// Learns what every reply tells.
-    fn follow(&self, group: GroupId, now_micros: u64, format_level: u32, leader: u64) {
-        self.clock.follow(Timestamp(now_micros));
+    fn follow(&self, group: GroupId, now_micros: u64, ahead_micros: u64, format_level: u32, leader: u64) {
+        self.clock.follow(Timestamp(now_micros), ahead_micros);
         self.levels.follow(group, format_level);
         if leader != 0 {
             self.contacts().answered(group, NodeId(leader));
@@ -165,7 +165,7 @@ impl RemoteMetadata {
             Ok(reply) => reply,
             Err(lost) => return lost.into(),
         };
-        self.follow(group, reply.now_micros, reply.format_level, reply.leader);
+        self.follow(group, reply.now_micros, reply.ahead_micros, reply.format_level, reply.leader);
         match reply.result {
             Some(propose_reply::Result::Outcome(bytes)) => match OutcomeRecord::decode(bytes) {
                 // An earlier attempt may have been applied before this one was found to be late.
@@ -196,7 +196,7 @@ impl RemoteMetadata {
             Ok(reply) => reply,
             Err(lost) => return Attempt::Undone(lost.why()),
         };
-        self.follow(group, reply.now_micros, reply.format_level, reply.leader);
+        self.follow(group, reply.now_micros, reply.ahead_micros, reply.format_level, reply.leader);
         match reply.result {
             Some(query_reply::Result::Answer(bytes)) => match Answer::decode(kind, bytes) {
                 Ok(answer) => Attempt::Answered(answer),

@@ -59,9 +59,11 @@ impl MetadataCalls for Service {
             Ok(outcome) => propose_reply::Result::Outcome(OutcomeRecord(outcome).encode(level).into()),
             Err(error) => propose_reply::Result::Failure(error.into()),
         };
+        let now_micros = self.clock.now().micros();
         Ok(Response::new(proto::ProposeReply {
             result: Some(result),
-            now_micros: self.clock.now().micros(),
+            now_micros,
+            ahead_micros: now_micros.saturating_sub(self.clock.local_now().micros()),
             format_level: level.number().into(),
             leader: self.leader(group),
         }))
@@ -81,9 +83,11 @@ impl MetadataCalls for Service {
             Ok(answer) => query_reply::Result::Answer(answer.encode(level)),
             Err(error) => query_reply::Result::Failure(error.into()),
         };
+        let now_micros = self.clock.now().micros();
         Ok(Response::new(proto::QueryReply {
             result: Some(result),
-            now_micros: self.clock.now().micros(),
+            now_micros,
+            ahead_micros: now_micros.saturating_sub(self.clock.local_now().micros()),
             format_level: level.number().into(),
             leader: self.leader(group),
         }))

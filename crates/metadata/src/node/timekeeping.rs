@@ -1,0 +1,125 @@
+//! Keeps a group's stored time in step with the clock, and holds back what a wrong time would destroy.
+
+use std::mem::discriminant;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use esker_env::Clock as _;
+use esker_index::DryRun;
+use esker_index::clock::ClockDoubt;
+use esker_index::command::{AdjustTime, Command};
+use esker_index::outcome::Outcome;
+use esker_rpc::MetadataError;
+use esker_types::{FormatLevel, GroupId, Timestamp};
+
+use crate::node::{Group, NotDone, Trace};
+
+impl Group {
+    /// What is wrong with the time of this replica's rows.
+    pub(super) fn clock_doubt(&self) -> Option<ClockDoubt> {
+        self.rows().clock().doubt(self.time().local_now())
+    }
+
+    /// What this group must commit before a command dated `date`. `directory` can confirm a further group's time.
+    pub(super) fn due_adjustment(&self, date: Timestamp, directory: Option<&Group>) -> Option<AdjustTime> {
+        if self.rows().level() < FormatLevel::Six {
+            return None;
+        }
+        let (reading, witness) = match directory {
+            _ if self.id() == GroupId::DIRECTORY => (self.time().local_now(), self.settings().confirmed_time),
+            Some(directory) => (directory.time().now(), directory.rows().clock().confirmed_time()),
+            None => (date, None),
+        };
+        self.rows().clock().due(date, reading, witness)
+    }
+
+    /// One round of upkeep. `logged` is the doubt of the last round.
+    pub(crate) async fn keep_time(&self, directory: &Group, logged: &mut Option<ClockDoubt>) {
+        let (group, leads) = (self.id().0, self.time().leader_time().is_some());
+        // The operator's confirmation may have been given to a follower.
+        let is_own = |due: &AdjustTime| {
+            leads
+                || self.id() == GroupId::DIRECTORY
+                    && matches!(due, AdjustTime::Confirm(_))
+                    && self.leader().is_some()
+        };
+        if let Some(adjustment) = self.due_adjustment(self.time().now(), Some(directory)).filter(is_own) {
+            match self.propose_own(adjustment.into()).await {
+                Ok(outcome) => self.log_adjustment(adjustment, &outcome),
+                Err(error) => {
+                    tracing::debug!(group, %error, "can't adjust the group's time; trying again later");
+                }
+            }
+        }
+        let doubt = self.clock_doubt().filter(|_| leads);
+        if let Some(doubt) = doubt
+            && logged.as_ref().map(discriminant) != Some(discriminant(&doubt))
+        {
+            tracing::warn!(group, "{doubt}");
+        }
+        *logged = doubt;
+    }
+
+    /// Commits the adjustment that is due, for a command that can't wait for the next round. The command's own date may be
+    /// from before the time was set back, so this takes a new one.
+    pub(super) async fn adjust_time_first(&self, left: Duration) -> Result<(), NotDone> {
+        let now = self.proposal_time().ok_or(NotDone::NotLeader(Trace::None))?;
+        if let Some(adjustment) = self.due_adjustment(now, None) {
+            let dated = Command::date(self.own_command(adjustment.into(), now).encode(), now);
+            let outcome = self.commit(dated, left).await?;
+            self.log_adjustment(adjustment, &outcome);
+        }
+        Ok(())
+    }
+
+    fn log_adjustment(&self, adjustment: AdjustTime, outcome: &Outcome) {
+        let group = self.id().0;
+        match (adjustment, outcome) {
+            (AdjustTime::Tick, _) | (_, Err(_)) => {}
+            (AdjustTime::Retract(_), Ok(_)) => {
+                tracing::info!(group, "the clock was corrected; the store's time was set back to it");
+            }
+            (AdjustTime::Confirm(_), Ok(_)) => {
+                tracing::info!(group, "the clock was confirmed; the store's time follows it");
+            }
+        }
+    }
+
+    /// Commits a command whose date is far ahead of `reading`, unless that would end a lock or expire data early.
+    pub(super) async fn commit_after_dry_run(
+        &self,
+        dated: Bytes,
+        reading: Timestamp,
+        left: Duration,
+    ) -> Result<Outcome, NotDone> {
+        let unavailable = |why: &dyn ToString| NotDone::Failed(MetadataError::Unavailable(why.to_string()));
+        let failed = |why: &dyn ToString| NotDone::Failed(MetadataError::Failed(why.to_string()));
+        let end = tokio::time::Instant::now() + left;
+        let caught_up = async {
+            // The dry run must see the rows that the command will meet, so nothing else may be on its way through the log.
+            let turn = self.dry_runs.lock().await;
+            let logged = self.observe().look(|metrics| metrics.last_log_index.map_or(0, |index| index + 1));
+            let mut applied = self.rows().watch_applied();
+            let is_applied = applied.wait_for(|entries| *entries >= logged).await.is_ok();
+            is_applied.then_some(turn)
+        };
+        let Ok(Some(_turn)) = tokio::time::timeout_at(end, caught_up).await else {
+            return Err(unavailable(&"earlier commands were not applied in time"));
+        };
+        let command = Command::decode(dated.clone()).map_err(|error| failed(&error))?;
+        let doubt = ClockDoubt::Ahead(command.proposed_at.seconds() - reading.seconds());
+        let rows = Arc::clone(self.rows());
+        let run = esker_env::spawn_blocking(move || {
+            esker_index::dry_run(&*rows.view(), rows.group(), &command, reading)
+        });
+        let verdict = run.await.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+        match verdict {
+            DryRun::Safe => {
+                self.commit(dated, end.saturating_duration_since(tokio::time::Instant::now())).await
+            }
+            DryRun::Refused(refusal) => Ok(Err(refusal)),
+            DryRun::Premature => Err(unavailable(&doubt)),
+        }
+    }
+}
