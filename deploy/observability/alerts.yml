@@ -216,11 +216,11 @@ groups:
           summary: "A metadata node of {{ $labels.job }} has lost log entries"
           description: "It had acknowledged them, and has no vote until it has them again. Check its disk: one that loses synced data loses objects, too. `esker admin status` names the node."
       - alert: EskerClockWrong
-        expr: increase(esker_metadata_clock_hand_overs_total[15m]) > 0
+        expr: increase(esker_metadata_clock_hand_overs_total[15m]) > 0 or max by (job, instance) (esker_metadata_unconfirmed_time_seconds) > 0
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} is wrong"
-          description: "It is more than 5 s off the clocks of the majority, so the node lets another one lead. Look at its time synchronisation."
+          description: "It is more than 5 s off the clocks of the majority, or the store's time has jumped. Look at its time synchronisation. If the clock is right, confirm it with --confirm-time."
       - alert: EskerFileDescriptors
         expr: process_open_fds{job=~"esker.*"} / process_max_fds{job=~"esker.*"} > 0.8
         for: 5m
