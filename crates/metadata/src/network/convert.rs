@@ -82,15 +82,9 @@ pub(crate) fn vote_request(request: &VoteRequest<TypeConfig>) -> proto::VoteRequ
     }
 }
 
-/// The message does not say which leader has authorized a transfer, so it counts for the one that the receiver follows, by `own`
-/// vote. A delayed one only causes an election: no read relies on a leader's lease.
-pub(crate) fn read_vote_request(
-    message: proto::VoteRequest,
-    own: Vote,
-) -> Result<VoteRequest<TypeConfig>, Malformed> {
-    let mut request = VoteRequest::new(Vote::decode(message.vote)?, decode_option(message.last_log_id)?);
-    request.leadership_transfer_from = message.leadership_transfer.then_some(own);
-    Ok(request)
+/// The request, as that of an ordinary election.
+pub(crate) fn read_vote_request(message: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, Malformed> {
+    Ok(VoteRequest::new(Vote::decode(message.vote)?, decode_option(message.last_log_id)?))
 }
 
 pub(crate) fn vote_reply(reply: &VoteResponse<TypeConfig>) -> proto::VoteReply {

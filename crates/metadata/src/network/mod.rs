@@ -11,7 +11,6 @@ mod fetch_rows;
 mod first_vote;
 mod followers;
 mod group_header;
-mod heartbeat;
 mod lost_log;
 mod moment;
 mod peers;

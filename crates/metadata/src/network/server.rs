@@ -17,9 +17,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::clocks::Reading;
 use crate::network::group_header::group_of;
-use crate::network::{
-    MESSAGE_BYTES_MAX, convert, divergence, fetch_rows, first_vote, heartbeat, take_snapshot,
-};
+use crate::network::{MESSAGE_BYTES_MAX, convert, divergence, fetch_rows, first_vote, take_snapshot};
 use crate::node::{Group, NotDone, OtherVoters, Sent};
 use crate::proto::{self, propose_reply, raft_server, read_index_reply};
 use crate::types::TypeConfig;
@@ -78,8 +76,14 @@ impl RaftService {
     ) -> Result<(Arc<Group>, VoteRequest<TypeConfig>), Status> {
         let (group, message) = self.route(request)?;
         let others = if message.two_voters { OtherVoters::None } else { OtherVoters::Some };
-        let own = group.raft().with_raft_state(|state| *state.vote_ref()).await.map_err(stopped)?;
-        let candidate = convert::read_vote_request(message, own).map_err(malformed)?;
+        let is_transfer = message.leadership_transfer;
+        let mut candidate = convert::read_vote_request(message).map_err(malformed)?;
+        if is_transfer {
+            // The message does not name the leader that authorized it, so it counts for the one that this node follows. A
+            // delayed one only causes an election: no read relies on a leader's lease.
+            let own = group.raft().with_raft_state(|state| *state.vote_ref()).await.map_err(stopped)?;
+            candidate.leadership_transfer_from = Some(own);
+        }
         if !group.may_judge(&candidate, others) {
             return Err(incomplete());
         }
@@ -220,7 +224,7 @@ async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::A
     }
     divergence::check(group, &request)?;
     let sent = Sent::of(&request);
-    let reply = heartbeat::append(group.raft(), request).await.map_err(stopped)?;
+    let reply = group.raft().append_entries(request).await.map_err(stopped)?;
     if !matches!(reply, Err(AppendError::HigherVote(_))) {
         group.time().follow(clock);
     }

@@ -74,7 +74,7 @@ pub(crate) fn votes_alone(metrics: &RaftMetrics<TypeConfig>) -> bool {
 }
 
 /// Whether the group has exactly two voters, and it is committed that it has. They need each other for every commit and every
-/// election, and nobody else can change that.
+/// election, until their leader takes the vote from the other, which it never does while one is incomplete.
 pub(crate) fn are_two(metrics: &RaftMetrics<TypeConfig>) -> bool {
     let configs = metrics.membership_config.membership().get_joint_config();
     is_settled(metrics) && matches!(configs.as_slice(), [voters] if voters.len() == 2)
