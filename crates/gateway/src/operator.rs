@@ -152,18 +152,38 @@ impl OperatorAction {
 
     /// Whether it is a command, which is posted, and no question.
     pub fn is_change(self) -> bool {
-        !matches!(
-            self,
+        self.parameters().is_some()
+    }
+
+    /// All parameters of a command; any other is refused. `None` for a question: those were released ignoring unknown ones.
+    pub(crate) fn parameters(self) -> Option<&'static [&'static str]> {
+        Some(match self {
+            OperatorAction::HoldBackup => &["step", "holder"],
+            OperatorAction::AcceptDataLoss => &["step", "blobs"],
+            OperatorAction::Key(KeyAction::Activate) | OperatorAction::RetireRootKey => &["key"],
+            OperatorAction::Key(KeyAction::Rewrap) => &["from", "after"],
+            OperatorAction::Key(KeyAction::EncryptBucket) => &["bucket", "after"],
+            OperatorAction::PutAccountQuota => &["account", "bytes"],
+            OperatorAction::AddNode => &["address"],
+            OperatorAction::DrainNode | OperatorAction::UndrainNode | OperatorAction::RemoveNode => &["node"],
+            OperatorAction::ReplaceNode => &["node", "with", "accept_data_loss"],
+            OperatorAction::Disks => &["action", "disk"],
+            OperatorAction::ChangeSettings => &["replicas", "voters"],
+            OperatorAction::ChangeErasure => &erasure::PARAMETERS,
+            OperatorAction::ChangeGroups => &["action", "count", "bucket", "to"],
+            OperatorAction::FinishUpgrade
+            | OperatorAction::ResetRootKeys
+            | OperatorAction::ReplaceIdentityKey => &[],
             OperatorAction::Status
-                | OperatorAction::UpgradeStatus
-                | OperatorAction::MetricHistory
-                | OperatorAction::ListRootKeys
-                | OperatorAction::Key(KeyAction::List)
-                | OperatorAction::ReadBackup
-                | OperatorAction::GetAccountQuota
-                | OperatorAction::ReadErasure
-                | OperatorAction::ReadGroups
-        )
+            | OperatorAction::UpgradeStatus
+            | OperatorAction::MetricHistory
+            | OperatorAction::ListRootKeys
+            | OperatorAction::Key(KeyAction::List)
+            | OperatorAction::ReadBackup
+            | OperatorAction::GetAccountQuota
+            | OperatorAction::ReadErasure
+            | OperatorAction::ReadGroups => return None,
+        })
     }
 
     /// Whether it is a step of a backup.

@@ -15,6 +15,7 @@ use esker_objects::observer::audited;
 use esker_objects::targets::target_id;
 use esker_s3::notification::is_target_name;
 use esker_s3::request::query::Query;
+use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
 use http::Method;
@@ -51,10 +52,7 @@ pub(crate) async fn answer(
         }
     };
     // A misspelt `account` would otherwise mean the first account's target.
-    let is_known = |name: &str| parameters.contains(&name) || name.to_lowercase().starts_with("x-amz-");
-    if let Some(name) = given.names().find(|name| !is_known(name)) {
-        return Err(invalid(format!("The action {action} has no parameter {name}.")));
-    }
+    refuse_others(&given, parameters)?;
     if action == "list" {
         return json(&TargetList { targets: list(cx, &given).await? });
     }

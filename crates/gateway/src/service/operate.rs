@@ -13,6 +13,8 @@ use esker_objects::mirror::{Served, Visitor};
 use esker_objects::observer;
 use esker_s3::auth::Payload;
 use esker_s3::body::{BodyKind, BodyPlan, BodyReader};
+use esker_s3::request::query::Query;
+use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, GroupId};
 use hyper::http::{Method, StatusCode};
@@ -41,6 +43,9 @@ impl S3Service {
         if action.is_for_root() && !matches!(sender.caller.principal, Principal::Root(_)) {
             // Whoever could change these keys would be root, whatever policies forbid.
             return Err(S3Error::message(ErrorCode::AccessDenied, "Only the root account can do this."));
+        }
+        if let Some(parameters) = action.parameters() {
+            refuse_others(&Query::parse(arrival.request_head().query)?, parameters)?;
         }
         if let OperatorAction::Key(action) = action {
             return action.answer(&self.core, arrival.request_head().query).await;

@@ -79,8 +79,9 @@ pub fn refuse_others(query: &Query, known: &[&str]) -> Result<(), S3Error> {
     };
     for name in query.names().filter(|name| !is_added(name)) {
         if !known.contains(&name) {
-            let message =
-                format!("The parameter {name:?} is unknown. This request takes only {}", known.join(", "));
+            let takes =
+                if known.is_empty() { "none".to_owned() } else { format!("only {}", known.join(", ")) };
+            let message = format!("The parameter {name:?} is unknown. This request takes {takes}");
             return Err(S3Error::invalid_argument("parameter", name, message));
         }
         if name != EVENTS && query.count(name) > 1 {
