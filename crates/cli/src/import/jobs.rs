@@ -44,6 +44,8 @@ pub(super) struct Plan {
     pub(super) request: ImportRequest,
     pub(super) options: Options,
     pub(super) detach: bool,
+    /// Whether to ask before buckets are opened.
+    pub(super) asks: bool,
 }
 
 pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result<Report, Error> {
@@ -63,10 +65,10 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     {
         terminal::note(&format!("esker: note: {}", hidden_keys::NOTE));
     }
-    if plan.action == Action::Finish && !plan.request.yes {
-        let count = counted(buckets.len() as u64, "bucket", "buckets");
+    if plan.asks {
+        let names = buckets.join(", ");
         terminal::confirm_irreversible(&format!(
-            "{count} will take writes, and never follow the source again."
+            "These buckets will take writes, and never follow the source again: {names}"
         ))?;
     }
     // Replacing the jobs of an earlier command first makes room for the other buckets.

@@ -69,6 +69,9 @@ pub(crate) enum ImportCommand {
         /// Does not check that all copied data is still readable; for use right after verify --data
         #[arg(long)]
         skip_read_back: bool,
+        /// Does not ask for confirmation on a terminal
+        #[arg(long)]
+        no_prompt: bool,
     },
 }
 
@@ -78,7 +81,7 @@ struct CopyArgs {
     source: SourceArgs,
     #[command(flatten)]
     options: OptionArgs,
-    /// Removes versions that the source no longer has, even if they are locked or over 1 % of a bucket, and asks nothing
+    /// Removes versions that the source no longer has, even if they are locked or over 1 % of a bucket
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -110,15 +113,19 @@ pub(crate) async fn run(cx: &Context, command: ImportCommand) -> Result<Report, 
             return check::run(cx, &source.resolve()?, &options.read()?).await;
         }
         ImportCommand::Copy(copy) => copy.plan(Action::Copy)?,
-        ImportCommand::Finish { copy, accept_losses, skip_read_back } => {
+        ImportCommand::Finish { copy, accept_losses, skip_read_back, no_prompt } => {
             let (source, mut plan) = copy.plan(Action::Finish)?;
             plan.request.accept_losses = accept_losses;
             plan.request.skip_read_back = skip_read_back;
+            plan.asks = !no_prompt;
             (source, plan)
         }
         ImportCommand::Verify { source, data, unencrypted, job: JobArgs { rate, detach } } => {
             let request = ImportRequest { data, unencrypted, rate, ..ImportRequest::default() };
-            (source, Plan { action: Action::Verify, request, options: Options::default(), detach })
+            (
+                source,
+                Plan { action: Action::Verify, request, options: Options::default(), detach, asks: false },
+            )
         }
     };
     jobs::run(cx, &source.resolve()?, plan).await
@@ -134,6 +141,6 @@ impl CopyArgs {
             unencrypted: options.unencrypted,
             ..ImportRequest::default()
         };
-        Ok((self.source, Plan { action, request, options, detach: self.job.detach }))
+        Ok((self.source, Plan { action, request, options, detach: self.job.detach, asks: false }))
     }
 }

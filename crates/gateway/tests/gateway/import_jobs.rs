@@ -169,6 +169,7 @@ async fn data_that_is_known_to_be_lost_keeps_the_bucket_filling_until_it_is_back
     flip_a_bit();
     let accept = RecordLoss { state: LossState::Accepted, blobs: vec![blob] };
     world.objects.metadata.propose(blob.data.group(), accept.into(), None).await.unwrap();
+    assert_paused(&import(&world, "finish", &["acceptLosses"]).await, "damaged or lost here");
     assert_eq!(import(&world, "finish", &["skipReadBack"]).await["failed"], 1);
     assert_filling(&world).await;
     flip_a_bit();
@@ -181,7 +182,7 @@ async fn damage_that_nobody_has_met_keeps_the_bucket_filling() {
     let world = world().await;
     assert_done(import(&world, "copy", &[]).await);
     world.storage.change(world.storage.blobs()[0].0, |bytes| bytes[7] ^= 1);
-    assert_eq!(import(&world, "finish", &[]).await["failed"], 1);
+    assert_paused(&import(&world, "finish", &["acceptLosses"]).await, "damaged or lost here");
     assert_filling(&world).await;
     assert_done(import(&world, "finish", &["skipReadBack"]).await);
 }

@@ -80,22 +80,26 @@ impl Pass<'_> {
         let mut differing = differences(&description, object, answer.manifest.as_ref());
         let is_unchecked = self.mode == Mode::Confirm && !is_etag_md5(&object.etag, &description);
         let md5 = object.etag.parts().is_none().then(|| object.etag.md5());
-        if version.size > 0 {
-            if self.cx.request.data
-                || is_unchecked
-                || self.has_recorded_loss(answer.manifest.as_ref()).await?
-            {
-                if !self.has_same_bytes(key, version, answer).await? {
-                    differing.push("bytes");
-                }
-            } else if self.mode == Mode::Confirm && !self.cx.request.skip_read_back && differing.is_empty() {
-                // The source is about to be given up, and data may have decayed here since it was copied.
-                let _room = self.transfers.room(version.size).await;
-                let read = self.read_back(key, answer).await?;
-                if md5.is_some_and(|md5| md5 != read.md5) {
-                    differing.push("bytes");
-                }
-            }
+        // The source is about to be given up, and data may have decayed here since it was copied.
+        let reads_back = self.mode == Mode::Confirm && !self.cx.request.skip_read_back;
+        let is_intact = if version.size == 0 {
+            Ok(true)
+        } else if self.cx.request.data
+            || is_unchecked
+            || self.has_recorded_loss(answer.manifest.as_ref()).await?
+        {
+            self.has_same_bytes(key, version, answer).await
+        } else if reads_back {
+            let _room = self.transfers.room(version.size).await;
+            self.read_back(key, answer).await.map(|read| md5.is_none_or(|md5| md5 == read.md5))
+        } else {
+            Ok(true)
+        };
+        match is_intact {
+            Ok(true) => {}
+            Ok(false) | Err(Fault::Item(_)) if reads_back => return Err(damaged(key)),
+            Ok(false) => differing.push("bytes"),
+            Err(fault) => return Err(fault),
         }
         if !differing.is_empty() {
             findings.push((DIFFERS, format!("it differs in {}", differing.join(", "))));
@@ -157,6 +161,16 @@ fn differences(
         ("bytes, which are lost here", object.size > 0 && manifest.is_none()),
     ];
     properties.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
+}
+
+/// Stops the job: `--accept-losses` is for what can't be copied, whereas the source still has this data.
+fn damaged(key: &ObjectKey) -> Fault {
+    let message = format!(
+        "The copied data of {:?} is damaged or lost here. List all such versions with `esker import verify --data`. Then start \
+         the bucket's import over, or give them up with --accept-losses and --skip-read-back.",
+        key.as_str()
+    );
+    Fault::Local(S3Error::message(ErrorCode::InvalidRequest, message))
 }
 
 fn unreadable(error: S3Error) -> Fault {

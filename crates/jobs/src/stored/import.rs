@@ -12,7 +12,7 @@ use esker_objects::fill::Filler;
 use esker_objects::observer::audited;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
+use esker_types::{BucketName, FormatLevel, GroupId};
 use std::sync::atomic::Ordering;
 
 /// The request, without the source's keys.
@@ -43,6 +43,9 @@ impl Kind for Import {
         sender.may_operate(Action::Import)?;
         let (objects, bucket) = (&*jobs.objects, bucket_name(required(given, "bucket")?)?);
         let request = import::parse_request(body, self.0)?;
+        if request.skip_read_back {
+            objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Six)?;
+        }
         // Even a start that fails has made this node call the address.
         audited(|notes| {
             notes.resource =
