@@ -61,6 +61,9 @@ pub(crate) enum LifecycleCommand {
         /// The bucket
         #[arg(value_parser = whole_bucket)]
         bucket: String,
+        /// Does not ask for confirmation
+        #[arg(long)]
+        yes: bool,
     },
 }
 
@@ -81,7 +84,14 @@ pub(crate) async fn run(cx: &Context, command: LifecycleCommand) -> Result<Repor
                 &json!({ "bucket": bucket, "lifecycle": LifecycleState::Paused }),
             ))
         }
-        LifecycleCommand::Resume { bucket } => resume(client, &bucket).await,
+        LifecycleCommand::Resume { bucket, yes } => {
+            if !yes {
+                terminal::confirm_irreversible(&format!(
+                    "The rules will remove all that has become due; esker lifecycle simulate {bucket} shows it."
+                ))?;
+            }
+            resume(client, &bucket).await
+        }
         LifecycleCommand::Simulate { bucket, rules } => {
             let rules = match rules {
                 Some(file) => read_rules(&file).map_err(Error::Usage)?,

@@ -245,8 +245,8 @@ async fn confirm_lock(
     }
     let size = match usage::of(&cx.client, bucket).await {
         // Locking does not need the permission to see usage.
-        Err(error) if error.is("AccessDenied") => String::new(),
-        usage => format!(" {bucket} now has {} of current objects.", bytes(usage?.total.current.bytes)),
+        Err(_) => String::new(),
+        Ok(usage) => format!(" {bucket} now has {} of current objects.", bytes(usage.total.current.bytes)),
     };
     let until = Second(cx.host.clock.now().plus_millis(u64::from(seconds) * 1000));
     terminal::confirm_irreversible(&format!(
