@@ -3,6 +3,7 @@
 
 use crate::core::Core;
 use crate::reply::{Reply, empty};
+use esker_objects::route::BucketRef;
 use esker_s3::cors::{CorsConfiguration, CorsRequest};
 use esker_s3::request::RequestHead;
 use esker_s3::{ErrorCode, S3Error};
@@ -82,7 +83,7 @@ impl Cors {
 
 async fn rules(core: &Core, bucket: Option<&BucketName>) -> Result<Option<CorsConfiguration>, S3Error> {
     match bucket {
-        Some(bucket) => core.bucket_setting(bucket).await,
+        Some(bucket) => core.bucket_setting(&BucketRef::by_name(bucket)).await,
         None => Ok(None),
     }
 }

@@ -5,6 +5,7 @@
 
 use crate::cache::Generations;
 use crate::replication::Replication;
+use crate::route::{BucketRef, Route};
 use esker_access::{
     Account, AccountId, Acl, BucketAccess as Access, ObjectAccess, ObjectOwnership, Policy, PublicAccessBlock,
 };
@@ -13,7 +14,7 @@ use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::website::WebsiteConfiguration;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, FormatLevel, Sequence};
+use esker_types::{BucketId, BucketName, FormatLevel, GroupId, Sequence};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// What rows call the first account.
@@ -27,6 +28,10 @@ pub struct BucketAccess {
     pub id: BucketId,
     /// The bucket's name.
     pub name: BucketName,
+    /// The group that orders it.
+    pub group: GroupId,
+    /// Reaches this incarnation, and no later bucket of the same name.
+    pub bound: BucketRef,
     /// How often the bucket's configuration had been changed when this was read.
     pub(crate) settings: u64,
     /// Its group's format level as known then. A node that knew a lower one did not ask for the origin.
@@ -60,6 +65,11 @@ pub struct BucketAccess {
 }
 
 impl BucketAccess {
+    /// The incarnation and its group.
+    pub fn route(&self) -> Route {
+        Route { bucket: self.id, group: self.group }
+    }
+
     /// Whether it is what this bucket says after so many changes of its configuration.
     pub(crate) fn is_as_of(&self, bucket: BucketId, settings: u64) -> bool {
         self.id == bucket && self.settings == settings

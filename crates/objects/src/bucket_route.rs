@@ -1,8 +1,9 @@
-//! Finds a bucket's route, and queries or commands its group along it. A stale route is looked up again.
+//! Finds a bucket's route, and queries or commands its group along it. A stale route is looked up again, unless the reference is
+//! bound to it.
 
 use crate::handle::Objects;
 use crate::metadata::ProposeError;
-use crate::route::{Freshness, Route, no_such_bucket};
+use crate::route::{BucketRef, Freshness, Route, no_such_bucket};
 use esker_index::command::CommandBody;
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{BucketSummary, GetBucket, GetDirectoryEntry, GetOrigin, TypedQuery};
@@ -18,8 +19,22 @@ impl Objects {
         Box::pin(self.metadata.ask(GroupId::DIRECTORY, query)).await
     }
 
-    /// A bucket's route, from the cache or the directory.
-    pub async fn route(&self, name: &BucketName) -> Result<(Route, Freshness), S3Error> {
+    /// The account whose bucket has a name, as rows call it; none if there is no such bucket. It gives no access to the bucket.
+    pub async fn owner_of_name(&self, name: &BucketName) -> Result<Option<String>, S3Error> {
+        let entry = self.directory_entry(name).await?;
+        Ok(entry.filter(|entry| entry.state == DirectoryState::Active).map(|entry| entry.owner))
+    }
+
+    /// A bucket's route.
+    pub async fn route(&self, bucket: &BucketRef) -> Result<(Route, Freshness), S3Error> {
+        match bucket.bound {
+            Some(route) => Ok((route, Freshness::Fresh)),
+            None => self.route_of_name(bucket).await,
+        }
+    }
+
+    /// The route of the bucket that has a name, from the cache or the directory.
+    pub async fn route_of_name(&self, name: &BucketName) -> Result<(Route, Freshness), S3Error> {
         match self.routes.with(|routes| routes.get(name)) {
             Some(route) => Ok((route, Freshness::Cached)),
             None => Ok((self.fresh_route(name).await?, Freshness::Fresh)),
@@ -42,7 +57,7 @@ impl Objects {
     ///
     /// # Errors
     /// `NoSuchBucket` if there is no other.
-    pub async fn next_route(
+    async fn next_route(
         &self,
         name: &BucketName,
         route: Route,
@@ -61,23 +76,13 @@ impl Objects {
         Ok(next)
     }
 
-    /// A route that was right when the request came, for a command that names stored data: a refusal settles
-    /// the data, so the command can't be tried again along another route.
-    pub async fn confirmed_route(&self, name: &BucketName) -> Result<Route, S3Error> {
-        let (route, freshness) = self.route(name).await?;
-        match freshness {
-            Freshness::Fresh => Ok(route),
-            Freshness::Cached => self.bucket(name).await.map(|(route, _)| route),
-        }
-    }
-
     /// A bucket's state.
-    pub async fn bucket(&self, name: &BucketName) -> Result<(Route, BucketSummary), S3Error> {
+    pub async fn bucket(&self, name: &BucketRef) -> Result<(Route, BucketSummary), S3Error> {
         self.ask(name, |bucket| GetBucket { bucket }).await
     }
 
     /// A bucket's import; none if it was never imported.
-    pub(crate) async fn origin(&self, name: &BucketName) -> Result<Option<OriginRecord>, S3Error> {
+    pub(crate) async fn origin(&self, name: &BucketRef) -> Result<Option<OriginRecord>, S3Error> {
         let (Route { group, .. }, _) = self.route(name).await?;
         if self.metadata.level(group) < FormatLevel::Five {
             return Ok(None);
@@ -91,7 +96,7 @@ impl Objects {
     /// `NoSuchBucket`, and `NotImplemented` if the group's format level is too low for the query.
     pub async fn ask<T, Q: TypedQuery<Answer = Option<T>>>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         query: impl Fn(BucketId) -> Q,
     ) -> Result<(Route, T), S3Error> {
         let (mut route, mut freshness) = self.route(name).await?;
@@ -110,7 +115,7 @@ impl Objects {
     /// Commits a command of a bucket; `command` must name no stored data, since a refusal settles that.
     pub async fn command(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         command: impl Fn(BucketId) -> CommandBody,
     ) -> Result<Done, S3Error> {
         let (mut route, mut freshness) = self.route(name).await?;

@@ -2,17 +2,18 @@
 
 use crate::handle::Objects;
 use crate::metadata::unexpected;
+use crate::route::BucketRef;
 use crate::write::explain;
 use esker_index::command::{CommandBody, DeleteObject, Governance, Target};
 use esker_index::outcome::{Done, Marker};
 use esker_s3::S3Error;
-use esker_types::{BucketName, ETagCondition, ObjectKey, VersionId, WriteCondition};
+use esker_types::{ETagCondition, ObjectKey, VersionId, WriteCondition};
 
 /// A key or a version to delete.
 #[derive(Clone, Debug)]
 pub struct Deletion<'a> {
     /// The bucket.
-    pub bucket: &'a BucketName,
+    pub bucket: &'a BucketRef,
     /// The key.
     pub key: &'a ObjectKey,
     /// The version to remove for good; none to delete the key.

@@ -2,11 +2,11 @@
 
 use crate::handle::Objects;
 use crate::refusal::refused;
+use crate::route::BucketRef;
 use esker_index::command::{ChangeReader, LeaseFeed, ReaderChange};
 use esker_index::query::{ChangePage, FeedStatus, GetFeed, ReadChanges};
 use esker_index::records::Position;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -42,7 +42,7 @@ impl Objects {
     ///
     /// # Errors
     /// As [`Objects::ask`].
-    pub async fn feed(&self, name: &BucketName) -> Result<Option<FeedStatus>, S3Error> {
+    pub async fn feed(&self, name: &BucketRef) -> Result<Option<FeedStatus>, S3Error> {
         Ok(self.ask(name, |bucket| GetFeed { bucket }).await?.1)
     }
 
@@ -50,11 +50,7 @@ impl Objects {
     ///
     /// # Errors
     /// `HistoryDiverged`, `ChangesExpired`, and those of [`Objects::ask`].
-    pub async fn changes(
-        &self,
-        name: &BucketName,
-        request: ChangeRequest<'_>,
-    ) -> Result<ChangePage, S3Error> {
+    pub async fn changes(&self, name: &BucketRef, request: ChangeRequest<'_>) -> Result<ChangePage, S3Error> {
         let ChangeRequest { mut after, prefix, max, wait } = request;
         let (deadline, waits) = (Instant::now() + wait, !wait.is_zero());
         loop {
@@ -74,7 +70,7 @@ impl Objects {
     ///
     /// # Errors
     /// `NoSuchBucket`; `InvalidBucketState` while the bucket is being imported.
-    pub async fn lease_feed(&self, name: &BucketName) -> Result<FeedStatus, S3Error> {
+    pub async fn lease_feed(&self, name: &BucketRef) -> Result<FeedStatus, S3Error> {
         let needed = self.now().plus_millis(u64::from(LEASE_SECONDS) * 1000 / 2);
         if let Some(feed) = self.feed(name).await?.filter(|feed| feed.is_open && feed.leased_until >= needed)
         {
@@ -91,7 +87,7 @@ impl Objects {
     /// The refusals of [`ChangeReader`].
     pub async fn change_reader(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         reader: &str,
         caller: &ReaderCaller,
         change: ReaderChange,

@@ -3,21 +3,20 @@
 use crate::data::ReadVersion;
 use crate::handle::Objects;
 use crate::headers::{DELETE_MARKER, VERSION_ID, ascii, http_date};
+use crate::route::BucketRef;
 use bytes::Bytes;
 use esker_index::query::{Detail, GetVersion, VersionAnswer, VersionEntry};
 use esker_index::records::{ManifestRecord, ObjectRecord, VersionBody};
 use esker_s3::request::Permanence;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{
-    BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp, VersionId, VersioningState,
-};
+use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, Timestamp, VersionId, VersioningState};
 use http::{HeaderValue, header};
 
 /// What a read names: a key, and the version or the current one.
 #[derive(Clone, Debug)]
 pub struct Wanted<'a> {
     /// The bucket.
-    pub bucket: &'a BucketName,
+    pub bucket: &'a BucketRef,
     /// The key.
     pub key: &'a ObjectKey,
     /// The version; none for the current one.
@@ -186,7 +185,7 @@ impl Objects {
     /// A version, or the current one, with its tags and its access control list. None before level 3, where no version has any.
     pub async fn attached(
         &self,
-        bucket: &BucketName,
+        bucket: &BucketRef,
         key: &ObjectKey,
         version: Option<&VersionId>,
     ) -> Result<Option<(BucketId, VersionAnswer)>, S3Error> {

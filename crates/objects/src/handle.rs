@@ -86,8 +86,6 @@ pub struct Objects {
     pub metadata: Arc<MetadataClient>,
     /// Users, roles and policies. They stay current only while [`Identities::follow`] runs.
     pub identities: Arc<Identities>,
-    /// The cache of bucket routes.
-    pub routes: Routes,
     /// The source of time.
     pub clock: Arc<dyn Clock>,
     /// The source of randomness.
@@ -96,6 +94,7 @@ pub struct Objects {
     pub tasks: TaskTracker,
     /// Announces the undo jobs that were started or resumed through this handle.
     pub undo_handovers: broadcast::Sender<UndoId>,
+    pub(crate) routes: Routes,
     pub(crate) accesses: BucketAccesses,
     pub(crate) data: DataStore,
 }

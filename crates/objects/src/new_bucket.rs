@@ -45,7 +45,7 @@ pub struct NewBucket<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Creation {
     /// The bucket is new, and as requested.
-    Created,
+    Created(Route),
     /// Its owner had it already.
     Existed,
 }
@@ -71,7 +71,7 @@ impl Objects {
                     let is_as_asked = begun == *new.beginnings;
                     let shown = open_and_show(self, new, route, begun).await?;
                     if is_as_asked && shown == Shown::Yes {
-                        return Ok(Creation::Created);
+                        return Ok(Creation::Created(route));
                     }
                     // Otherwise it was another's creation, which asked for something else. The next try finds what came of it.
                 }

@@ -3,7 +3,7 @@
 use crate::find_version::{Found, Naming, Wanted, found};
 use crate::handle::Objects;
 use crate::refusal::{bucket_filling, fork_filling};
-use crate::route::no_such_bucket;
+use crate::route::{BucketRef, no_such_bucket};
 use esker_index::command::Discard;
 use esker_index::query::{
     Detail, GetPastVersion, KeyFilter, ListPast, Listed, MomentAnswer, PastEntry, PastError, PastMarker,
@@ -36,7 +36,7 @@ impl From<Sequence> for At {
 /// What is listed, and from where.
 pub struct Listing<'a> {
     /// The bucket.
-    pub bucket: &'a BucketName,
+    pub bucket: &'a BucketRef,
     /// The prefix and the delimiter.
     pub filter: KeyFilter,
     /// Where the previous page ended.
@@ -50,7 +50,7 @@ impl Objects {
     ///
     /// # Errors
     /// As [`Objects::view`].
-    pub async fn moment(&self, bucket: &BucketName, moment: Moment) -> Result<Sequence, S3Error> {
+    pub async fn moment(&self, bucket: &BucketRef, moment: Moment) -> Result<Sequence, S3Error> {
         Ok(self.view(bucket, moment).await?.sequence)
     }
 
@@ -59,7 +59,7 @@ impl Objects {
     /// # Errors
     /// `InvalidArgument` for a moment that is still to come, `InvalidRequest` for one before the bucket's past begins,
     /// `NoSuchBucket` for an unknown snapshot.
-    pub async fn view(&self, bucket: &BucketName, moment: Moment) -> Result<At, S3Error> {
+    pub async fn view(&self, bucket: &BucketRef, moment: Moment) -> Result<At, S3Error> {
         let name = if let Moment::Snapshot(name) = moment { Some(name) } else { None };
         if name.is_some() && self.metadata.level(self.route(bucket).await?.0.group) < FormatLevel::Five {
             return Err(no_such_snapshot(bucket, name));
@@ -97,7 +97,7 @@ impl Objects {
     /// Asks about a bucket's past.
     pub async fn past<T, Q: TypedQuery<Answer = Option<Result<T, PastError>>>>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         query: impl Fn(BucketId) -> Q,
     ) -> Result<T, S3Error> {
         self.past_at(name, None, query).await
@@ -106,7 +106,7 @@ impl Objects {
     /// The same for a view. A snapshot can't be read once it is dropped.
     async fn past_at<T, Q: TypedQuery<Answer = Option<Result<T, PastError>>>>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         at: Option<At>,
         query: impl Fn(BucketId) -> Q,
     ) -> Result<T, S3Error> {
@@ -118,7 +118,7 @@ impl Objects {
     }
 
     /// The error for a bucket that has no past: it is filling, or never kept versions.
-    pub async fn no_past(&self, name: &BucketName) -> S3Error {
+    pub async fn no_past(&self, name: &BucketRef) -> S3Error {
         match Box::pin(self.origin(name)).await {
             Ok(Some(record)) if record.is_filling() && record.origin.forked_from().is_some() => {
                 fork_filling()
@@ -132,7 +132,7 @@ impl Objects {
     /// A version as of a moment, with its tags.
     pub(crate) async fn past_version(
         &self,
-        bucket: &BucketName,
+        bucket: &BucketRef,
         key: &ObjectKey,
         version: Option<&VersionId>,
         at: At,
@@ -216,11 +216,12 @@ impl Objects {
     /// See [`Allowed::pin`](crate::authorize::Allowed::pin).
     pub(crate) async fn pin(
         &self,
+        bucket: &BucketRef,
         source: &mut CopySource,
         conditions: &mut ReadConditions,
         at: At,
     ) -> Result<Option<Sequence>, S3Error> {
-        let found = self.past_version(&source.bucket, &source.key, source.version.as_ref(), at).await?.found;
+        let found = self.past_version(bucket, &source.key, source.version.as_ref(), at).await?.found;
         let absent = || S3Error::new(ErrorCode::NoSuchKey).with_extra("Key", source.key.as_str());
         let PastEntry { entry, removed } = found.ok_or_else(absent)?;
         let object = entry.record.object().ok_or_else(absent)?;
@@ -228,7 +229,7 @@ impl Objects {
             return Err(is_gone(removed));
         }
         source.version = Some(entry.record.id.clone());
-        if self.metadata.level(self.route(&source.bucket).await?.0.group) >= FormatLevel::Five {
+        if self.metadata.level(self.route(bucket).await?.0.group) >= FormatLevel::Five {
             return Ok(Some(entry.sequence));
         }
         source.at = None;

@@ -5,7 +5,7 @@ use crate::encryption::NewEncryption;
 use crate::handle::Objects;
 use crate::metadata::{ProposeError, unexpected};
 use crate::refusal;
-use crate::route::{Freshness, Route, no_such_bucket};
+use crate::route::{Route, no_such_bucket};
 use esker_index::command::{CommandBody, NewData, NewObject, PutObject, Target};
 use esker_index::outcome::{Done, Refusal, Written};
 use esker_index::records::{Attachments, ObjectRecord, PartSummary};
@@ -24,7 +24,7 @@ pub const DEFAULT_CHECKSUM: ChecksumAlgorithm = ChecksumAlgorithm::Crc64Nvme;
 pub struct Destination<'a> {
     /// The bucket.
     pub bucket: &'a BucketName,
-    /// Its route. Unless the body fits into the index, it must have been confirmed, as by [`Objects::confirmed_route`].
+    /// Its incarnation. If that is deleted before the commit, the write fails.
     pub route: Route,
     /// A body of at most this many bytes is kept in the index.
     pub inline_bytes_max: usize,
@@ -71,7 +71,7 @@ impl Objects {
         Pipeline::new(source, transform, &self.data.digesters)
     }
 
-    /// Encrypts and stores a body, then commits the command that names it. `command` is called again if the route was stale.
+    /// Encrypts and stores a body, then commits the command that names it.
     /// If the body fails, or the command is certainly not applied, the stored data is discarded.
     ///
     /// # Errors
@@ -80,7 +80,7 @@ impl Objects {
         &self,
         to: Destination<'_>,
         body: &mut Pipeline<S, T>,
-        command: impl Fn(&Content, BucketId, NewData) -> CommandBody,
+        command: impl FnOnce(&Content, BucketId, NewData) -> CommandBody,
     ) -> Result<(Done, Content), S3Error> {
         let Destination { bucket, route, inline_bytes_max, key } = to;
         let (sealer, salt) = key.map(|key| key.stream(&*self.random)).unzip();
@@ -162,24 +162,17 @@ impl Objects {
         name: &BucketName,
         route: Route,
         stored: Stored,
-        command: impl Fn(BucketId, NewData) -> CommandBody,
+        command: impl FnOnce(BucketId, NewData) -> CommandBody,
     ) -> Result<Done, S3Error> {
-        let pending = match stored {
-            Stored::Blobs(pending) => pending,
-            Stored::Empty => return self.command(name, |bucket| command(bucket, NewData::Empty)).await,
-            Stored::Inline(bytes) => {
-                return self.command(name, |bucket| command(bucket, NewData::Inline(bytes.clone()))).await;
-            }
+        let (data, pending) = match stored {
+            Stored::Blobs(pending) => (NewData::Stored(pending.data()), Some(pending)),
+            Stored::Empty => (NewData::Empty, None),
+            Stored::Inline(bytes) => (NewData::Inline(bytes), None),
         };
-        let command = command(route.bucket, NewData::Stored(pending.data()));
-        match self.metadata.propose(route.group, command, Some(pending)).await {
+        match self.metadata.propose(route.group, command(route.bucket, data), pending).await {
             Err(ProposeError::Refused(Refusal::NoSuchBucket)) => {
-                // It was there when the request came, so it was deleted while the body came.
-                Err(self
-                    .next_route(name, route, Freshness::Fresh)
-                    .await
-                    .err()
-                    .unwrap_or_else(|| no_such_bucket(name)))
+                self.routes.forget(name, route);
+                Err(no_such_bucket(name))
             }
             other => other.map_err(refusal::s3_error),
         }

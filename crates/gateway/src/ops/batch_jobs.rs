@@ -72,7 +72,7 @@ async fn create(cx: OpContext<'_>, account: u64, document: &[u8]) -> Result<Repl
     }
     // Otherwise a misspelt name would show only after all the work is done.
     if let Some(report) = &spec.report
-        && cx.core.directory_entry(&report.bucket).await?.is_none()
+        && cx.core.owner_of_name(&report.bucket).await?.is_none()
     {
         let message = format!("The report's bucket {} does not exist.", report.bucket);
         return Err(S3Error::message(ErrorCode::BadJobRequest, message));

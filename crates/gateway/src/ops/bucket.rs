@@ -10,7 +10,7 @@ use esker_objects::headers::BUCKET_REGION;
 use esker_objects::metadata::ProposeError;
 use esker_objects::new_bucket::{self, Creation};
 use esker_objects::refusal::s3_error;
-use esker_objects::route::{Freshness, Route};
+use esker_objects::route::{BucketRef, Route, no_such_bucket};
 use esker_s3::request::operation::{self, ListBuckets};
 use esker_s3::tags::TagSet;
 use esker_s3::xml::read;
@@ -55,14 +55,14 @@ pub(super) async fn list(cx: OpContext<'_>, input: &ListBuckets) -> Result<Reply
     Ok(xml(result.to_xml()))
 }
 
-pub(super) async fn head(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn head(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     cx.core.bucket(bucket).await?;
     Ok(empty(StatusCode::OK)
         .with(BUCKET_REGION, &cx.core.settings.region)
         .with(BUCKET_ARN, bucket_arn(bucket)))
 }
 
-pub(super) async fn location(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn location(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     cx.core.bucket(bucket).await?;
     Ok(xml(LocationResult { region: &cx.core.settings.region }.to_xml()))
 }
@@ -89,7 +89,7 @@ pub(super) async fn create(
     let (owner, versioning) = (&cx.owner_name()?, cx.core.settings.new_buckets);
     let bucket = new_bucket::NewBucket { name, owner, beginnings: &new.beginnings, versioning };
     match cx.core.create_bucket(bucket).await? {
-        Creation::Created => Ok(created(name)),
+        Creation::Created(_) => Ok(created(name)),
         // s3-rules 29: it has all that was asked for, since every bucket has.
         Creation::Existed if region == LENIENT_REGION && !new.is_special => Ok(created(name)),
         Creation::Existed => Err(already_owned(name)),
@@ -114,31 +114,23 @@ async fn refuse_to_create(cx: OpContext<'_>, name: &BucketName, error: S3Error) 
     if !asks_for_more {
         return error;
     }
-    match (cx.core.bucket(name).await, cx.owner_name()) {
-        (Ok((_, summary)), Ok(account)) if summary.owner == account => already_owned(name),
+    match (cx.core.owner_of_name(name).await, cx.owner_name()) {
+        (Ok(Some(owner)), Ok(account)) if owner == account => already_owned(name),
         _ => error,
     }
 }
 
 /// Seals the incarnation, which is when the bucket is gone; then gives back the name, and cleans up behind.
 pub(super) async fn delete(cx: OpContext<'_>, input: &operation::DeleteBucket) -> Result<Reply, S3Error> {
-    let name = &input.bucket;
-    let (mut route, mut freshness) = cx.core.route(name).await?;
-    let is_filling = cx.allowed.bucket()?.is_filling();
-    loop {
-        let seal = CommandBody::from(SealBucket { bucket: route.bucket });
-        // `esker:Import` may have allowed this, which counts only until the bucket opens.
-        let seal = if is_filling { seal.with(Guard::Filler) } else { seal };
-        match cx.core.metadata.propose(route.group, seal, None).await {
-            Ok(_) => break,
-            Err(ProposeError::Refused(Refusal::NoSuchBucket)) => {
-                route = cx.core.next_route(name, route, freshness).await?;
-                freshness = Freshness::Fresh;
-            }
-            Err(ProposeError::Refused(Refusal::BucketNotEmpty)) => return Err(not_empty(input)),
-            Err(error) => return Err(s3_error(error)),
-        }
-    }
+    let (name, route) = (cx.bucket()?, cx.route()?);
+    let seal = CommandBody::from(SealBucket { bucket: route.bucket });
+    // `esker:Import` may have allowed this, which counts only until the bucket opens.
+    let seal = if cx.allowed.bucket()?.is_filling() { seal.with(Guard::Filler) } else { seal };
+    cx.core.metadata.propose(route.group, seal, None).await.map_err(|error| match error {
+        ProposeError::Refused(Refusal::NoSuchBucket) => no_such_bucket(name),
+        ProposeError::Refused(Refusal::BucketNotEmpty) => not_empty(input),
+        error => s3_error(error),
+    })?;
     if let Err(error) = cx.core.free_bucket_name(name, route).await {
         // A sealed bucket is gone for every client; creating it again, or a background job, frees the name.
         tracing::warn!(bucket = %name, ?error, "a deleted bucket's name is not free yet");

@@ -19,7 +19,7 @@ use esker_objects::encryption::NewEncryption;
 use esker_objects::find_version::FoundObject;
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
-use esker_objects::route::{Freshness, Route};
+use esker_objects::route::Route;
 use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion, explain, written};
 use esker_s3::request::operation::{CopyObject, MetadataDirective, TaggingDirective};
 use esker_s3::request::{CopySource, Encryption, ObjectHeaders, ReadConditions};
@@ -29,8 +29,7 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{EncryptionMode, Place};
 use esker_types::limits::PUT_BYTES_MAX;
 use esker_types::{
-    BucketName, ByteRange, ChecksumAlgorithm, ETagCondition, FormatLevel, Sequence, Timestamp, VersionId,
-    VersioningState,
+    ByteRange, ChecksumAlgorithm, ETagCondition, FormatLevel, Sequence, Timestamp, VersionId, VersioningState,
 };
 
 /// How often the source is looked at again because somebody replaced it, and with it its data key.
@@ -69,7 +68,7 @@ pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Repl
         checksum: written.checksum.clone(),
     };
     let reply = xml(result.to_xml()).with_version(shown_version(cx, &input, &written).await);
-    let reply = cx.announce_written(reply, cx.expiring(&input.bucket, &input.key), &written).await;
+    let reply = cx.announce_written(reply, cx.expiring(&input.key), &written).await;
     let reply = encryption.on(reply);
     Ok(match written.source_id {
         Some(id) => reply.with(COPY_SOURCE_VERSION_ID, id.to_string()),
@@ -87,7 +86,7 @@ async fn shown_version(cx: OpContext<'_>, input: &CopyObject, written: &Written)
         written.source_id.is_some()
     } else {
         // The copy is made, whatever becomes of this question.
-        let bucket = cx.core.bucket(&input.bucket).await;
+        let bucket = cx.core.bucket(cx.bucket().ok()?).await;
         bucket.is_ok_and(|(_, summary)| summary.versioning != VersioningState::Unversioned)
     };
     keeps_versions.then_some(VersionId::Null)
@@ -112,7 +111,7 @@ async fn share(
     pinned: Option<Sequence>,
 ) -> Result<Option<(Written, Shown)>, S3Error> {
     // Most sources can be shared as they are, which applying the command confirms.
-    let (route, _) = cx.core.route(&input.bucket).await?;
+    let route = cx.route()?;
     let new = cx.new_encryption(route, &input.encryption).await?;
     let mut envelope = match new.is_none() && input.source_key.is_none() {
         true => SharedEnvelope::default(),
@@ -126,12 +125,12 @@ async fn share(
         // The command leaves this date out, but it may be the source's own, by a clock that is ahead of this one.
         copy_source::find(cx, &input.source, &input.source_conditions, Detail::Record).await?;
     }
-    let mut routes = Routes::find(cx, input).await?;
+    let routes = Routes { source: cx.allowed.source()?.route(), target: route };
+    if routes.source.group != routes.target.group {
+        return Box::pin(transfer(cx, input)).await;
+    }
     let mut looks = 0;
     loop {
-        if routes.source.group != routes.target.group {
-            return Box::pin(transfer(cx, input)).await;
-        }
         let command = share_command(cx, input, pinned, &routes, &envelope)?;
         match cx.core.metadata.propose(routes.target.group, command, None).await {
             Ok(done) => return written(done).map(|written| Some((written, envelope.shown))),
@@ -149,9 +148,6 @@ async fn share(
             // Only a read can tell whether the data has come back. A shared copy would have had no limit on its size.
             Err(ProposeError::Refused(Refusal::SourceDataLost)) => {
                 return Box::pin(stream(cx, input, None, u64::MAX)).await.map(Some);
-            }
-            Err(ProposeError::Refused(Refusal::NoSuchBucket)) if routes.freshness == Freshness::Cached => {
-                routes = routes.refresh(cx, input).await?;
             }
             Err(ProposeError::Refused(refusal @ (Refusal::NoSuchKey | Refusal::NoSuchVersion))) => {
                 let error = s3_error(ProposeError::Refused(refusal));
@@ -293,27 +289,6 @@ fn copy_condition(conditions: &ReadConditions, now: Timestamp) -> CopyCondition 
 struct Routes {
     source: Route,
     target: Route,
-    /// `Cached` if either is.
-    freshness: Freshness,
-}
-
-impl Routes {
-    async fn find(cx: OpContext<'_>, input: &CopyObject) -> Result<Routes, S3Error> {
-        let (source, first) = cx.core.route(&input.source.bucket).await?;
-        let (target, second) = cx.core.route(&input.bucket).await?;
-        let fresh = first == Freshness::Fresh && second == Freshness::Fresh;
-        let freshness = if fresh { Freshness::Fresh } else { Freshness::Cached };
-        Ok(Routes { source, target, freshness })
-    }
-
-    /// Both looked up again, after one of them led nowhere.
-    async fn refresh(self, cx: OpContext<'_>, input: &CopyObject) -> Result<Routes, S3Error> {
-        cx.core.routes.forget(&input.source.bucket, self.source);
-        cx.core.routes.forget(&input.bucket, self.target);
-        let source = cx.core.fresh_route(&input.source.bucket).await?;
-        let target = cx.core.fresh_route(&input.bucket).await?;
-        Ok(Routes { source, target, freshness: Freshness::Fresh })
-    }
 }
 
 /// The attachments of a copy whose source was looked up.
@@ -333,7 +308,7 @@ async fn attachments_of(
 /// Makes in another group the copy that sharing would make; `None` where that would not be possible either.
 async fn transfer(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Written, Shown)>, S3Error> {
     let mut source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Manifest).await?;
-    let route = cx.core.confirmed_route(&input.bucket).await?;
+    let route = cx.route()?;
     let key = cx.core.object_key(&source, input.source_key.as_ref())?;
     let of_ring = source.record.envelope.as_deref().filter(|envelope| envelope.ring_key().is_some());
     let encryption = match (cx.new_encryption(route, &input.encryption).await?, of_ring) {
@@ -348,7 +323,7 @@ async fn transfer(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Writt
     let (headers, attachments) =
         (headers(input, &source.record), attachments_of(cx, input, route, &source).await?);
     let new = NewVersion {
-        bucket: &input.bucket,
+        bucket: cx.bucket()?,
         route,
         key: &input.key,
         headers: &headers,
@@ -370,8 +345,8 @@ async fn stream(
     bytes_max: u64,
 ) -> Result<(Written, Shown), S3Error> {
     let mut source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Manifest).await?;
-    let bucket: &BucketName = &input.bucket;
-    let route = cx.core.confirmed_route(bucket).await?;
+    let bucket = cx.bucket()?;
+    let route = cx.route()?;
     let encryption = cx.new_encryption(route, &input.encryption).await?;
     // Turning encryption on must not break copies of large objects, which were shared until then.
     if source.record.size > bytes_max && encryption.is_none() {

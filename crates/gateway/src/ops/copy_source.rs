@@ -4,6 +4,7 @@ use super::OpContext;
 use esker_index::query::Detail;
 use esker_objects::data::{CopyDigests, Pipeline, VersionReader};
 use esker_objects::find_version::{Found, FoundObject, Wanted};
+use esker_objects::route::BucketRef;
 use esker_s3::request::operation::{CopyObject, TaggingDirective};
 use esker_s3::request::{CopySource, CustomerKey, ReadConditions, embedded_version, evaluate_copy_source};
 use esker_s3::tags::{TagSet, Tagged};
@@ -16,7 +17,7 @@ pub(super) async fn literal(cx: OpContext<'_>, source: CopySource) -> Result<Cop
     if source.version.is_some() || embedded_version(&source.key).is_none() {
         return Ok(source);
     }
-    let object = cx.find(wanted(&source, Detail::Record)).await?.for_copy(&source.key)?;
+    let object = cx.find(wanted(cx.source()?, &source, Detail::Record)).await?.for_copy(&source.key)?;
     if object.key == source.key {
         return Ok(source);
     }
@@ -30,7 +31,7 @@ pub(super) async fn find(
     conditions: &ReadConditions,
     detail: Detail,
 ) -> Result<Box<FoundObject>, S3Error> {
-    let object = look_up(cx, source, wanted(source, detail)).await?.for_copy(&source.key)?;
+    let object = look_up(cx, source, wanted(cx.source()?, source, detail)).await?.for_copy(&source.key)?;
     evaluate_copy_source(conditions, &object.record.etag, object.last_modified, cx.core.now())
         .map_err(S3Error::precondition_failed)?;
     Ok(object)
@@ -65,7 +66,7 @@ pub(super) async fn tags(
     if object.record.tags == 0 {
         return Ok(TagSet::default());
     }
-    let CopySource { bucket, key, .. } = source;
+    let (bucket, key) = (cx.source()?, &source.key);
     let wanted = Wanted { bucket, key, version: Some(object.version.clone()), detail: Detail::Attachments };
     TagSet::new(look_up(cx, source, wanted).await?.for_copy(key)?.tags, Tagged::Object)
 }
@@ -100,12 +101,12 @@ pub(super) async fn read(
 /// Looks in the source's view, if it has one.
 async fn look_up(cx: OpContext<'_>, source: &CopySource, wanted: Wanted<'_>) -> Result<Found, S3Error> {
     let at = match source.at {
-        Some(moment) => Some(Box::pin(cx.allowed.view(&source.bucket, moment)).await?),
+        Some(moment) => Some(Box::pin(cx.allowed.view(wanted.bucket, moment)).await?),
         None => None,
     };
     OpContext { at, ..cx }.find(wanted).await
 }
 
-fn wanted(source: &CopySource, detail: Detail) -> Wanted<'_> {
-    Wanted { bucket: &source.bucket, key: &source.key, version: source.version.clone(), detail }
+fn wanted<'a>(bucket: &'a BucketRef, source: &'a CopySource, detail: Detail) -> Wanted<'a> {
+    Wanted { bucket, key: &source.key, version: source.version.clone(), detail }
 }

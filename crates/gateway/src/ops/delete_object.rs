@@ -9,14 +9,16 @@ use esker_index::command::Governance;
 use esker_index::outcome::Marker;
 use esker_objects::delete;
 use esker_objects::headers::DELETE_MARKER;
+use esker_objects::route::BucketRef;
 use esker_s3::S3Error;
 use esker_s3::request::GovernanceBypass;
 use esker_s3::request::operation::DeleteObject;
-use esker_types::{BucketName, ETagCondition, MfaDelete, ObjectKey, VersionId};
+use esker_types::{ETagCondition, MfaDelete, ObjectKey, VersionId};
 use hyper::http::StatusCode;
 
 pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObject) -> Result<Reply, S3Error> {
-    let DeleteObject { bucket, key, version, if_match, bypass, mfa } = input;
+    let DeleteObject { key, version, if_match, bypass, mfa, .. } = input;
+    let bucket = cx.bucket()?;
     let bypass = match bypass {
         // In a box, since few clients ask for this and every deletion would be larger for it.
         GovernanceBypass::Yes => effective_bypass(*bypass, Box::pin(cx.core.bucket(bucket)).await?.1.lock),
@@ -42,7 +44,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObject) -> Result<Reply
 /// Uses up the code that a request brings, if the bucket wants one.
 async fn use_code(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     key: &ObjectKey,
     version: &VersionId,
     proof: &str,
@@ -69,12 +71,12 @@ pub(super) struct Deletion {
 pub(super) async fn delete(
     cx: OpContext<'_>,
     how: Deletion,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     key: &ObjectKey,
     version: Option<VersionId>,
     condition: Option<&ETagCondition>,
 ) -> Result<(Option<VersionId>, Marker), S3Error> {
-    let (route, _) = cx.core.route(bucket).await?;
+    let route = cx.route()?;
     let (author, governance) = (author(cx, route.group), how.governance);
     let deletion =
         delete::Deletion { bucket, key, version, condition, author: author.as_deref(), governance };

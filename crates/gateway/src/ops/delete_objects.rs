@@ -9,12 +9,13 @@ use crate::reply::{Reply, xml};
 use crate::request_trace;
 use esker_access::Action;
 use esker_index::outcome::Marker;
+use esker_objects::route::BucketRef;
 use esker_s3::request::GovernanceBypass;
 use esker_s3::request::operation::DeleteObjects;
 use esker_s3::xml::read::{self, DeleteEntry, Verbosity};
 use esker_s3::xml::results::{DeleteMarkerEffect, DeleteOutcome, DeleteResult};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, MfaDelete, VersionId};
+use esker_types::{MfaDelete, VersionId};
 use futures::StreamExt as _;
 use std::collections::HashMap;
 
@@ -22,7 +23,8 @@ use std::collections::HashMap;
 const KEYS_IN_FLIGHT: usize = 64;
 
 pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObjects, body: OpBody) -> Result<Reply, S3Error> {
-    let DeleteObjects { bucket, bypass, mfa } = input;
+    let DeleteObjects { bypass, mfa, .. } = input;
+    let bucket = cx.bucket()?;
     let document = body.document(cx).await?;
     let mut request = read::delete_objects(&document)?;
     let is_imported = cx.allowed.bucket()?.is_imported();
@@ -94,7 +96,7 @@ fn by_key(entries: Vec<DeleteEntry>) -> Vec<KeyEntries> {
 
 async fn delete_one(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     entry: DeleteEntry,
     (bypass, mfa_code): (GovernanceBypass, MfaCode),
 ) -> DeleteOutcome {

@@ -8,11 +8,11 @@ use esker_index::command::{CommandBody, Expected, KeyRemovals, RemoveVersions, V
 use esker_index::outcome::{Done, Marker, Refusal};
 use esker_objects::metadata::unexpected;
 use esker_objects::refusal::refused;
-use esker_objects::route::Route;
+use esker_objects::route::{BucketRef, Route};
 use esker_s3::S3Error;
 use esker_s3::xml::read::DeleteEntry;
 use esker_s3::xml::results::DeleteOutcome;
-use esker_types::{BucketName, FormatLevel, ObjectKey, VersionId};
+use esker_types::{FormatLevel, ObjectKey, VersionId};
 use futures::StreamExt as _;
 
 /// Commands that are under way at a time for one request.
@@ -31,7 +31,7 @@ pub(super) struct Named {
 /// what becomes of their entries depends on more than the version.
 pub(super) fn take_named(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     route: Route,
     keys: &mut Vec<KeyEntries>,
 ) -> Vec<Named> {
@@ -52,7 +52,7 @@ pub(super) fn take_named(
     taken
 }
 
-fn named(cx: OpContext<'_>, bucket: &BucketName, (at, entry): &(usize, DeleteEntry)) -> Option<Named> {
+fn named(cx: OpContext<'_>, bucket: &BucketRef, (at, entry): &(usize, DeleteEntry)) -> Option<Named> {
     let target = entry.target.as_ref().ok().filter(|target| target.if_match.is_none())?;
     // A null version's place in the order is in its rows alone.
     let Some(VersionId::Id(uuid)) = target.version else { return None };
@@ -67,7 +67,7 @@ fn named(cx: OpContext<'_>, bucket: &BucketName, (at, entry): &(usize, DeleteEnt
 /// Removes the versions, and says what became of each.
 pub(super) async fn remove(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     versions: &[Named],
 ) -> Vec<(usize, DeleteOutcome)> {
     let commands =
@@ -78,7 +78,7 @@ pub(super) async fn remove(
 
 async fn remove_some(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     versions: &[Named],
 ) -> Vec<(usize, DeleteOutcome)> {
     let of_key = |versions: &[Named]| KeyRemovals {

@@ -7,6 +7,7 @@ use esker_access::Action;
 use esker_index::query::Detail;
 use esker_objects::find_version::{FoundObject, Wanted};
 use esker_objects::headers::{ascii, http_date};
+use esker_objects::route::BucketRef;
 use esker_rpc::StorageError;
 use esker_s3::checksum::{header_name, to_text};
 use esker_s3::request::operation::{ChecksumMode, ReadObject, Selection};
@@ -37,20 +38,20 @@ pub(super) async fn head(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, 
         Selection::Part(_) => Detail::Manifest,
         Selection::Whole | Selection::Range { .. } => Detail::Record,
     };
-    let object = cx.find(wanted(read, detail)).await?.for_read(&read.key)?;
+    let object = cx.find(wanted(cx.bucket()?, read, detail)).await?.for_read(&read.key)?;
     let opened = cx.open(&object, read.customer_key.as_ref())?;
     let reply = opened.shown.on(plan(cx, read, &object)?.reply);
-    Ok(with_rules(cx, reply, read, &object).await)
+    Ok(with_rules(cx, reply, &object).await)
 }
 
 pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S3Error> {
     let mut tries = 0;
     loop {
         tries += 1;
-        let mut object = cx.find(wanted(read, Detail::Manifest)).await?.for_read(&read.key)?;
+        let mut object = cx.find(wanted(cx.bucket()?, read, Detail::Manifest)).await?.for_read(&read.key)?;
         let Opened { data, shown } = cx.open(&object, read.customer_key.as_ref())?;
         let ReadPlan { reply, range } = plan(cx, read, &object)?;
-        let mut reply = with_rules(cx, shown.on(reply), read, &object).await;
+        let mut reply = with_rules(cx, shown.on(reply), &object).await;
         let Some(range) = range else { return Ok(reply) };
         let manifest = object.manifest.take().ok_or(ErrorCode::DataLost)?;
         match cx.core.try_read(&object, manifest, data.as_ref(), range).await {
@@ -81,16 +82,16 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
 }
 
 /// Says whether the object is replicated, and when it expires unless the client named its version.
-async fn with_rules(cx: OpContext<'_>, reply: Reply, read: &ReadObject, object: &FoundObject) -> Reply {
+async fn with_rules(cx: OpContext<'_>, reply: Reply, object: &FoundObject) -> Reply {
     let reply = replication::with_status(cx, reply, object).await;
-    match cx.expiring(&read.bucket, &object.key).filter(|_| object.was_asked_as_current()) {
+    match cx.expiring(&object.key).filter(|_| object.was_asked_as_current()) {
         None => reply,
         Some(of) => Box::pin(cx.announce(reply, of, object.last_modified, object.record.size)).await,
     }
 }
 
-fn wanted(read: &ReadObject, detail: Detail) -> Wanted<'_> {
-    Wanted { bucket: &read.bucket, key: &read.key, version: read.version.clone(), detail }
+fn wanted<'a>(bucket: &'a BucketRef, read: &'a ReadObject, detail: Detail) -> Wanted<'a> {
+    Wanted { bucket, key: &read.key, version: read.version.clone(), detail }
 }
 
 /// Decides conditions (RFC 9110 section 13.2.2), then the range, then the headers.

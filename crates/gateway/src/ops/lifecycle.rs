@@ -9,7 +9,7 @@ use esker_index::outcome::Written;
 use esker_objects::headers::{ascii, http_date};
 use esker_s3::encoding::encode;
 use esker_s3::lifecycle::{Action, Below, Content, Place, VersionFacts};
-use esker_types::{BucketName, ObjectKey, Timestamp, VersionLock};
+use esker_types::{ObjectKey, Timestamp, VersionLock};
 use hyper::http::{HeaderName, HeaderValue};
 
 const EXPIRATION: HeaderName = HeaderName::from_static("x-amz-expiration");
@@ -18,14 +18,13 @@ const ABORT_RULE_ID: HeaderName = HeaderName::from_static("x-amz-abort-rule-id")
 
 /// A key whose current object may expire.
 pub(super) struct Expiring {
-    bucket: BucketName,
     key: ObjectKey,
 }
 
 impl OpContext<'_> {
     /// The key, if its bucket has rules.
-    pub(super) fn expiring(&self, bucket: &BucketName, key: &ObjectKey) -> Option<Expiring> {
-        self.allowed.lifecycle().map(|_| Expiring { bucket: bucket.clone(), key: key.clone() })
+    pub(super) fn expiring(&self, key: &ObjectKey) -> Option<Expiring> {
+        self.allowed.lifecycle().map(|_| Expiring { key: key.clone() })
     }
 
     /// Says of a version that was just written when it expires.
@@ -45,13 +44,13 @@ impl OpContext<'_> {
     pub(super) async fn announce(
         &self,
         reply: Reply,
-        Expiring { bucket, key }: Expiring,
+        Expiring { key }: Expiring,
         last_modified: Timestamp,
         size: u64,
     ) -> Reply {
-        let Some(rules) = self.allowed.lifecycle() else { return reply };
+        let (Some(rules), Ok(bucket)) = (self.allowed.lifecycle(), self.bucket()) else { return reply };
         let found = match rules.asks_for_tags(key.as_str()) {
-            true => self.core.attached(&bucket, &key, None).await,
+            true => self.core.attached(bucket, &key, None).await,
             false => Ok(None),
         };
         // What was asked for is done, and the reply good without the header.

@@ -10,14 +10,16 @@ use esker_index::query::{
 };
 use esker_index::records::VersionBody;
 use esker_objects::find_version::Naming;
+use esker_objects::route::BucketRef;
 use esker_objects::view::{At, Listing};
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjectVersions, MetadataField, VersionsMarker};
 use esker_s3::xml::results::{ListVersionsResult, Owner, VersionEntry, VersionKind};
-use esker_types::{BucketName, ObjectKey, Sequence, VersionId, VersionUuid};
+use esker_types::{ObjectKey, Sequence, VersionId, VersionUuid};
 
 pub(super) async fn run(cx: OpContext<'_>, request: &ListObjectVersions) -> Result<Reply, S3Error> {
-    let ListObjectVersions { bucket, prefix, delimiter, max_keys, marker, .. } = request;
+    let ListObjectVersions { prefix, delimiter, max_keys, marker, .. } = request;
+    let bucket = cx.bucket()?;
     let filter = KeyFilter { prefix: prefix.clone(), delimiter: delimiter.clone() };
     if let Some(at) = cx.at {
         return Box::pin(run_at(cx, request, filter, at)).await;
@@ -53,10 +55,10 @@ async fn run_at(
         Some(marker) if at.is_snapshot => {
             Some(PastMarker { key: marker.key.clone(), version: None, is_inside: false })
         }
-        Some(marker) => Some(past_marker(cx, &request.bucket, marker).await?),
+        Some(marker) => Some(past_marker(cx, cx.bucket()?, marker).await?),
         None => None,
     };
-    let listing = Listing { bucket: &request.bucket, filter, after, limit: usize::from(request.max_keys) };
+    let listing = Listing { bucket: cx.bucket()?, filter, after, limit: usize::from(request.max_keys) };
     let PastPage { entries, common_prefixes, next } = cx.core.list_at(Listed::Versions, listing, at).await?;
     let marker = |next: PastMarker| {
         let version = next.version.map(|sequence| VersionId::Id(VersionUuid::new(sequence, 0)));
@@ -73,7 +75,7 @@ async fn run_at(
 
 async fn past_marker(
     cx: OpContext<'_>,
-    name: &BucketName,
+    name: &BucketRef,
     marker: &VersionsMarker,
 ) -> Result<PastMarker, S3Error> {
     let sequence = match (&marker.version, ObjectKey::parse(marker.key.clone())) {

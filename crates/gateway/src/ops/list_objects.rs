@@ -5,6 +5,7 @@ use super::list_details::{self, Details};
 use crate::reply::{Reply, xml};
 use esker_index::query::{CurrentPage, KeyFilter, ListCurrent, Listed, PastEntry, PastMarker, PastPage};
 use esker_objects::find_version::Naming;
+use esker_objects::route::BucketRef;
 use esker_objects::view::{Listing, no_such_snapshot};
 use esker_s3::S3Error;
 use esker_s3::request::list::snapshot_of_token;
@@ -12,10 +13,11 @@ use esker_s3::request::operation::{ListObjects, ListObjectsV2, OwnerField};
 use esker_s3::xml::results::{
     ChecksumKind, ListObjectsResult, ListObjectsV2Result, ObjectEntry, Owner, ReportedClass,
 };
-use esker_types::{BucketName, ObjectChecksum};
+use esker_types::ObjectChecksum;
 
 pub(super) async fn v1(cx: OpContext<'_>, request: &ListObjects) -> Result<Reply, S3Error> {
-    let ListObjects { bucket, prefix, delimiter, max_keys, marker, .. } = request;
+    let ListObjects { prefix, delimiter, max_keys, marker, .. } = request;
+    let bucket = cx.bucket()?;
     let filter = KeyFilter { prefix: prefix.clone(), delimiter: delimiter.clone() };
     let page = page(cx, bucket, filter, marker.clone(), *max_keys).await?;
     let result = ListObjectsResult {
@@ -28,7 +30,8 @@ pub(super) async fn v1(cx: OpContext<'_>, request: &ListObjects) -> Result<Reply
 }
 
 pub(super) async fn v2(cx: OpContext<'_>, request: &ListObjectsV2) -> Result<Reply, S3Error> {
-    let ListObjectsV2 { bucket, prefix, delimiter, max_keys, .. } = request;
+    let ListObjectsV2 { prefix, delimiter, max_keys, .. } = request;
+    let bucket = cx.bucket()?;
     let filter = KeyFilter { prefix: prefix.clone(), delimiter: delimiter.clone() };
     let after = request.resume_after().map(str::to_owned);
     let begun = request.continuation.as_ref().and_then(|continuation| snapshot_of_token(&continuation.token));
@@ -60,7 +63,7 @@ struct Page {
 
 async fn page(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     filter: KeyFilter,
     after: Option<String>,
     max_keys: u16,

@@ -1,4 +1,7 @@
 //! One file per family of S3 operations, named for them.
+//!
+//! **Architecture Invariant:** a handler reaches a bucket only through the decision that admitted its request, and never looks a
+//! name up: that may be another bucket's by now.
 
 mod acls;
 mod attach;
@@ -46,6 +49,7 @@ use esker_index::records::VersionRecord;
 use esker_objects::authorize::{Allowed, Scheme};
 use esker_objects::bucket_access::BucketAccess;
 use esker_objects::find_version::{Found, Wanted};
+use esker_objects::route::{BucketRef, Route};
 use esker_objects::view::At;
 use esker_s3::body::BodyPlan;
 use esker_s3::request::Operation;
@@ -64,7 +68,22 @@ pub(crate) struct OpContext<'a> {
     pub(crate) at: Option<At>,
 }
 
-impl OpContext<'_> {
+impl<'a> OpContext<'a> {
+    /// The bucket for which the request was allowed.
+    fn bucket(&self) -> Result<&'a BucketRef, S3Error> {
+        Ok(&self.allowed.bucket()?.bound)
+    }
+
+    /// Its route.
+    fn route(&self) -> Result<Route, S3Error> {
+        Ok(self.allowed.bucket()?.route())
+    }
+
+    /// The bucket that the request was allowed to copy from.
+    fn source(&self) -> Result<&'a BucketRef, S3Error> {
+        Ok(&self.allowed.source()?.bound)
+    }
+
     /// Finds what a read names.
     pub(crate) async fn find(&self, wanted: Wanted<'_>) -> Result<Found, S3Error> {
         match self.at {
@@ -143,10 +162,10 @@ pub(crate) async fn run(
     match operation {
         Operation::ListBuckets(input) => Box::pin(bucket::list(cx, &input)).await,
         Operation::CreateBucket(input) => Box::pin(bucket::create(cx, &input, body()?)).await,
-        Operation::HeadBucket(input) => bucket::head(cx, &input.bucket).await,
+        Operation::HeadBucket(_) => bucket::head(cx, cx.bucket()?).await,
         Operation::DeleteBucket(input) => Box::pin(bucket::delete(cx, &input)).await,
-        Operation::GetBucketLocation(input) => bucket::location(cx, &input.bucket).await,
-        Operation::GetBucketVersioning(input) => versioning::get(cx, &input.bucket).await,
+        Operation::GetBucketLocation(_) => bucket::location(cx, cx.bucket()?).await,
+        Operation::GetBucketVersioning(_) => versioning::get(cx, cx.bucket()?).await,
         Operation::PutBucketVersioning(input) => Box::pin(versioning::put(cx, &input, body()?)).await,
         Operation::GetBucketAcl(_) => configuration::get_bucket_acl(cx),
         Operation::PutBucketAcl(input) => Box::pin(configuration::put_bucket_acl(cx, input, body()?)).await,
@@ -192,7 +211,7 @@ pub(crate) async fn run(
         Operation::DiffBucket(input) => Box::pin(undo::diff(cx, &input)).await,
         Operation::GetBucketTimeline(input) => Box::pin(undo::history::timeline(cx, &input)).await,
         Operation::GetBucketHistory(input) => {
-            Box::pin(undo::history::get(cx, &input.bucket, input.version.as_ref())).await
+            Box::pin(undo::history::get(cx, cx.bucket()?, input.version.as_ref())).await
         }
         Operation::PutBucketHistory(input) => Box::pin(undo::history::put(cx, &input)).await,
         Operation::UndoJobs(input) => Box::pin(undo::jobs::run(cx, &input)).await,

@@ -10,7 +10,8 @@ use esker_s3::xml::write;
 use hyper::http::HeaderValue;
 
 pub(super) async fn list(cx: OpContext<'_>, input: &ListObjectAnnotations) -> Result<Reply, S3Error> {
-    let ListObjectAnnotations { bucket, key, version } = input;
+    let ListObjectAnnotations { key, version, .. } = input;
+    let bucket = cx.bucket()?;
     let wanted = Wanted { bucket, key, version: version.clone(), detail: Detail::Record };
     let object = cx.find(wanted).await?.for_read(key)?;
     let mut reply = xml(write::empty_annotations(bucket, key));

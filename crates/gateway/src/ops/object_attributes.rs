@@ -13,7 +13,8 @@ use esker_s3::xml::results::{ObjectAttributesResult, ObjectPart, ObjectPartsResu
 use hyper::http::header;
 
 pub(super) async fn get(cx: OpContext<'_>, request: &GetObjectAttributes) -> Result<Reply, S3Error> {
-    let GetObjectAttributes { bucket, key, version, attributes, .. } = request;
+    let GetObjectAttributes { key, version, attributes, .. } = request;
+    let bucket = cx.bucket()?;
     let detail = match attributes.contains(&ObjectAttribute::ObjectParts) {
         true => Detail::Manifest,
         false => Detail::Record,

@@ -36,7 +36,8 @@ pub(super) async fn run(
                 let message = "The retain until date must be in the future!";
                 return Err(S3Error::message(ErrorCode::InvalidArgument, message));
             }
-            let ObjectLock { bucket, key, version, .. } = input;
+            let ObjectLock { key, version, .. } = input;
+            let bucket = cx.bucket()?;
             may_give(cx, input, VersionLock { retention, legal_hold: None }).await?;
             let governance = governance(cx, bucket, key, version.as_ref(), bypass);
             change(cx, input, |target| {
@@ -61,7 +62,8 @@ async fn may_give(cx: OpContext<'_>, input: &ObjectLock, lock: VersionLock) -> R
 
 /// What keeps a version from being removed.
 async fn lock(cx: OpContext<'_>, input: &ObjectLock) -> Result<VersionLock, S3Error> {
-    let ObjectLock { bucket, key, version, .. } = input;
+    let ObjectLock { key, version, .. } = input;
+    let bucket = cx.bucket()?;
     let (_, summary) = cx.core.bucket(bucket).await?;
     if summary.lock.is_none() {
         // lock-lifecycle 5
@@ -79,9 +81,9 @@ async fn change(
     input: &ObjectLock,
     command: impl Fn(Target) -> CommandBody,
 ) -> Result<Reply, S3Error> {
-    let (route, _) = cx.core.route(&input.bucket).await?;
+    let route = cx.route()?;
     cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
     let command = |bucket: BucketId| cx.allowed.guarded(command(Target { bucket, key: input.key.clone() }));
-    let version = changed(cx.core.command(&input.bucket, command).await, &input.key, "PUT")?;
+    let version = changed(cx.core.command(cx.bucket()?, command).await, &input.key, "PUT")?;
     Ok(empty(StatusCode::OK).with_version(version))
 }

@@ -8,17 +8,19 @@ use esker_index::query::Detail;
 use esker_objects::authorize::Given;
 use esker_objects::find_version::Wanted;
 use esker_objects::metadata::unexpected;
+use esker_objects::route::BucketRef;
 use esker_objects::write::explain;
 use esker_s3::request::operation::{DeleteObjectTagging, GetObjectTagging, PutObjectTagging};
 use esker_s3::tags::{TagSet, Tagged};
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, ObjectKey, VersionId, WriteCondition};
+use esker_types::{FormatLevel, ObjectKey, VersionId, WriteCondition};
 use hyper::http::StatusCode;
 
 pub(super) async fn get(cx: OpContext<'_>, input: &GetObjectTagging) -> Result<Reply, S3Error> {
-    let GetObjectTagging { bucket, key, version } = input;
-    let (route, _) = cx.core.route(bucket).await?;
+    let GetObjectTagging { key, version, .. } = input;
+    let bucket = cx.bucket()?;
+    let route = cx.route()?;
     // Before level 3 there are no tags, and not everybody knows the question.
     let has_tags = cx.core.metadata.level(route.group) >= FormatLevel::Three;
     let detail = if has_tags { Detail::Attachments } else { Detail::Record };
@@ -29,7 +31,8 @@ pub(super) async fn get(cx: OpContext<'_>, input: &GetObjectTagging) -> Result<R
 }
 
 pub(super) async fn put(cx: OpContext<'_>, input: &PutObjectTagging, body: OpBody) -> Result<Reply, S3Error> {
-    let PutObjectTagging { bucket, key, version } = input;
+    let PutObjectTagging { key, version, .. } = input;
+    let bucket = cx.bucket()?;
     let tags = read::tagging(&body.document(cx).await?, Tagged::Object)?;
     let given = Given { tags: tags.tags(), ..Given::default() };
     cx.allowed.may_give(given, Some((key, version.as_ref()))).await?;
@@ -38,7 +41,8 @@ pub(super) async fn put(cx: OpContext<'_>, input: &PutObjectTagging, body: OpBod
 }
 
 pub(super) async fn delete(cx: OpContext<'_>, input: &DeleteObjectTagging) -> Result<Reply, S3Error> {
-    let DeleteObjectTagging { bucket, key, version } = input;
+    let DeleteObjectTagging { key, version, .. } = input;
+    let bucket = cx.bucket()?;
     let version = replace(cx, bucket, key, version.as_ref(), &TagSet::default(), "DELETE").await?;
     Ok(empty(StatusCode::NO_CONTENT).with_version(version))
 }
@@ -46,13 +50,13 @@ pub(super) async fn delete(cx: OpContext<'_>, input: &DeleteObjectTagging) -> Re
 /// Gives a version these tags and no others. Returns the id that the reply shows.
 async fn replace(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     key: &ObjectKey,
     version: Option<&VersionId>,
     tags: &TagSet,
     method: &'static str,
 ) -> Result<Option<VersionId>, S3Error> {
-    let (route, _) = cx.core.route(bucket).await?;
+    let route = cx.route()?;
     cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
     let command = |bucket| {
         let target = Target { bucket, key: key.clone() };

@@ -13,7 +13,7 @@ use esker_s3::request::operation::PutObject;
 use hyper::http::{StatusCode, header};
 
 pub(super) async fn run(cx: OpContext<'_>, input: PutObject, body: OpBody) -> Result<Reply, S3Error> {
-    let expiring = cx.expiring(&input.bucket, &input.key);
+    let expiring = cx.expiring(&input.key);
     let (written, encryption) = write(cx, input, body.body, body.plan).await?;
     let reply = empty(StatusCode::OK)
         .with(header::ETAG, written.etag.quoted())
@@ -29,12 +29,11 @@ pub(super) async fn write(
     body: impl Source,
     plan: BodyPlan,
 ) -> Result<(Written, Shown), S3Error> {
-    let PutObject { bucket, key, headers, tags, lock, acl, condition, encryption: asked, storage_class } =
-        input;
+    let PutObject { key, headers, tags, lock, acl, condition, encryption: asked, storage_class, .. } = input;
+    let bucket = cx.bucket()?;
     let core = cx.core;
     // Before the body is read: a client that waits for permission is refused before it sends anything.
-    // Deciding the request has just confirmed the route, or else the command's guard will.
-    let (route, _) = core.route(&bucket).await?;
+    let route = cx.route()?;
     let attachments = attachments(cx, route, &tags, lock, acl.as_ref(), storage_class)?;
     check_digest(cx, lock, &plan)?;
     let encryption = cx.new_encryption(route, &asked).await?;
@@ -42,7 +41,7 @@ pub(super) async fn write(
 
     let mut body = core.pipeline(body, BodyReader::new(plan.or_compute(DEFAULT_CHECKSUM)));
     let new = NewVersion {
-        bucket: &bucket,
+        bucket,
         route,
         key: &key,
         headers: &headers,

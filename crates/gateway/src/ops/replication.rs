@@ -45,7 +45,7 @@ async fn status(
     rules: &Replication,
     object: &FoundObject,
 ) -> Result<Option<ReplicationStatus>, S3Error> {
-    let (bucket, key) = (&cx.allowed.bucket()?.name, &object.key);
+    let (bucket, key) = (cx.bucket()?, &object.key);
     let tags = match object.record.tags > 0 && rules.asks_for_tags() {
         true => cx
             .core
@@ -56,7 +56,7 @@ async fn status(
         false => Vec::new(),
     };
     let version = Candidate { key: key.as_str(), sequence: object.sequence, tags: Some(&tags) };
-    let group = cx.core.route(bucket).await?.0.group;
+    let group = cx.route()?.group;
     let destinations = cx.core.metadata.ask(group, GetReplication { bucket: object.bucket }).await?;
     let mut is_current = object.was_asked_as_current().then_some(true);
     let mut worst = None;

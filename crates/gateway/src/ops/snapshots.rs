@@ -30,9 +30,8 @@ struct Call<'a> {
 }
 
 pub(super) async fn run(cx: OpContext<'_>, input: &BucketSnapshots) -> Result<Reply, S3Error> {
-    let group = cx.core.route(&input.bucket).await?.0.group;
-    cx.core.metadata.needs_level(group, FormatLevel::Five)?;
-    let call = Call { cx, input, route: Route { bucket: cx.allowed.bucket()?.id, group } };
+    let call = Call { cx, input, route: cx.route()? };
+    cx.core.metadata.needs_level(call.route.group, FormatLevel::Five)?;
     let author = cx.allowed.author();
     if let SnapshotAction::Take { lock: Some(_), .. } | SnapshotAction::Schedule { lock: Some(_), .. } =
         input.action
@@ -44,7 +43,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: &BucketSnapshots) -> Result<Re
         SnapshotAction::Measure(name, after) => return reply(&call.measure(name, after).await?),
         SnapshotAction::Take { name, at, keep, lock } => {
             let at = match at {
-                Some(moment) => Some(cx.allowed.view(&input.bucket, moment).await?.sequence),
+                Some(moment) => Some(cx.allowed.view(cx.bucket()?, moment).await?.sequence),
                 None => None,
             };
             let take = SnapshotChange::Take { name, at, keep_seconds: keep, lock_seconds: lock, author };
@@ -77,7 +76,9 @@ impl Call<'_> {
     /// Uses up the request's code, if the bucket wants one.
     async fn mfa_code(&self) -> Result<MfaCode, S3Error> {
         let BucketSnapshots { bucket, action, mfa, .. } = self.input;
-        if mfa.is_none() || self.cx.core.bucket(bucket).await?.1.mfa_delete != Some(MfaDelete::Enabled) {
+        if mfa.is_none()
+            || self.cx.core.bucket(self.cx.bucket()?).await?.1.mfa_delete != Some(MfaDelete::Enabled)
+        {
             return Ok(MfaCode::Unused);
         }
         mfa_delete::accept(self.cx, mfa.as_deref(), format!("snapshots {bucket} {action:?}").as_bytes()).await

@@ -4,14 +4,15 @@ use super::mfa_delete::{self, MfaCode};
 use super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, xml};
 use esker_index::command::PutVersioning;
+use esker_objects::route::BucketRef;
 use esker_s3::request::operation::PutBucketVersioning;
 use esker_s3::xml::read;
 use esker_s3::xml::results::VersioningResult;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, MfaDelete, VersioningState};
+use esker_types::{FormatLevel, MfaDelete, VersioningState};
 use hyper::http::StatusCode;
 
-pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     let (_, summary) = cx.core.bucket(bucket).await?;
     Ok(xml(VersioningResult { state: summary.versioning, mfa_delete: summary.mfa_delete }.to_xml()))
 }
@@ -21,7 +22,8 @@ pub(super) async fn put(
     input: &PutBucketVersioning,
     body: OpBody,
 ) -> Result<Reply, S3Error> {
-    let PutBucketVersioning { bucket, mfa } = input;
+    let PutBucketVersioning { mfa, .. } = input;
+    let bucket = cx.bucket()?;
     let document = body.document(cx).await?;
     let (state, mfa_delete) = read::versioning_configuration(&document)?;
     let (route, summary) = cx.core.bucket(bucket).await?;

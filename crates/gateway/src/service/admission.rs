@@ -42,7 +42,10 @@ pub(super) fn depends_on_identities(error: &S3Error) -> bool {
 fn may_be_stale(error: &S3Error, is_write: bool) -> bool {
     match is_write {
         true => error.code != ErrorCode::ServiceUnavailable,
-        false => matches!(error.code, ErrorCode::AccessDenied | ErrorCode::InvalidBucketState),
+        false => matches!(
+            error.code,
+            ErrorCode::AccessDenied | ErrorCode::InvalidBucketState | ErrorCode::NoSuchBucket
+        ),
     }
 }
 
@@ -170,10 +173,10 @@ impl S3Service {
         body: &mut RequestBody,
     ) -> Option<Result<Reply, S3Error>> {
         let Understood { allowed, request, plan, hides_absence } = understood;
-        let at = match request.operation.facts().bucket.zip(request.at) {
+        let at = match allowed.bucket().ok().zip(request.at) {
             None => None,
             // In a box, since every request would be larger for it.
-            Some((bucket, moment)) => match Box::pin(allowed.view(bucket, moment)).await {
+            Some((bucket, moment)) => match Box::pin(allowed.view(&bucket.bound, moment)).await {
                 Ok(at) => Some(at),
                 Err(error) => return Some(Err(error)),
             },
@@ -199,10 +202,13 @@ impl S3Service {
                 Err(error)
             }
         };
-        if let (Err(error), Some(mut returned)) = (&run, returned) {
+        // A read learns of a changed configuration from the index's answer, but a deleted bucket gives none.
+        if let Err(error) = &run
+            && (returned.is_some() || error.code == ErrorCode::NoSuchBucket)
+        {
             // In a box, since it is rare and every request would be larger for it.
             Box::pin(allowed.review_failure(error)).await;
-            if allowed.is_outdated() {
+            if let Some(mut returned) = returned.filter(|_| allowed.is_outdated()) {
                 let Ok(whole) = returned.try_recv() else {
                     return Some(Err(ErrorCode::OperationAborted.into()));
                 };

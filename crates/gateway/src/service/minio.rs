@@ -50,7 +50,7 @@ impl S3Service {
 
     async fn has_minio_bucket(&self) -> Result<bool, S3Error> {
         let name = BucketName::parse(BUCKET).map_err(|_| ErrorCode::InternalError)?;
-        match self.core.route(&name).await {
+        match self.core.route_of_name(&name).await {
             Err(error) if error.code == ErrorCode::NoSuchBucket => Ok(false),
             route => route.map(|_| true),
         }

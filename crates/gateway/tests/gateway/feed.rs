@@ -6,6 +6,7 @@ use crate::support::{FakeStorage, Keys, Reply, World};
 use esker_client::api::feed::{Change, Feed, PageEnd};
 use esker_gateway::Settings;
 use esker_index::command::TrimFeed;
+use esker_objects::route::BucketRef;
 use esker_types::{BucketName, FormatLevel};
 use serde_json::json;
 use std::time::Duration;
@@ -167,7 +168,7 @@ async fn a_reader_pages_advances_expires_and_skips() {
     assert_eq!((reader.position, reader.unread, reader.max_lag_seconds), (end.next, Some(1), 60));
     assert!((60..=61).contains(&reader.lag_seconds), "{}", reader.lag_seconds);
     let trim = |bucket| TrimFeed { bucket, keep_seconds: 0 }.into();
-    world.objects.command(&BucketName::parse("bucket").unwrap(), trim).await.unwrap();
+    world.objects.command(&BucketRef::by_name(&BucketName::parse("bucket").unwrap()), trim).await.unwrap();
     assert_eq!(read(&world, &root, &format!("after={start}")).await.error(), (410, "ChangesExpired"));
     assert_eq!(act(&world, &root, &advance).await.error(), (410, "ChangesExpired"));
     let expired = feed(world.get("/bucket?esker-readers=").send().await);

@@ -10,6 +10,7 @@ use esker_index::command::{CommandBody, FinishFilling, Guard, RecordLoss};
 use esker_index::query::ListJobs;
 use esker_index::records::{JobState, LossState};
 use esker_objects::key_ring::MasterKey;
+use esker_objects::route::BucketRef;
 use esker_s3::ErrorCode;
 use esker_s3::md5::Md5;
 use esker_seal::{CipherKey, EncryptionMode};
@@ -258,7 +259,7 @@ async fn an_importer_removes_nothing_once_the_bucket_is_open() {
     let id = id_of(ask(&world, &anna, "POST", EMPTY).await);
     assert_eq!(stopped(&world, &anna, &id).await["state"], "paused");
     let finish = |bucket| CommandBody::from(FinishFilling { bucket }).with(Guard::Filler);
-    world.objects.command(&BucketName::parse("bucket").unwrap(), finish).await.unwrap();
+    world.objects.command(&BucketRef::by_name(&BucketName::parse("bucket").unwrap()), finish).await.unwrap();
 
     ask(&world, &anna, "POST", &format!("resume&id={id}")).await.expect(200);
     assert_paused(&stopped(&world, &anna, &id).await, "not being imported");
@@ -281,8 +282,15 @@ async fn an_imported_version_is_encrypted_only_if_intact_whether_or_not_its_etag
         }
         let (bucket, key) = (BucketName::parse("bucket").unwrap(), ObjectKey::parse("a").unwrap());
         let objects = &world.objects;
-        let route = objects.confirmed_route(&bucket).await.unwrap();
-        let entry = objects.attached(&bucket, &key, None).await.unwrap().unwrap().1.found.unwrap();
+        let route = objects.fresh_route(&bucket).await.unwrap();
+        let entry = objects
+            .attached(&BucketRef::by_name(&bucket), &key, None)
+            .await
+            .unwrap()
+            .unwrap()
+            .1
+            .found
+            .unwrap();
         let master = MasterKey {
             key: CipherKey::new([1; 32]),
             mode: EncryptionMode::Managed,

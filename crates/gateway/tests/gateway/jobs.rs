@@ -7,6 +7,7 @@ use esker_index::command::{
 };
 use esker_index::query::{Detail, GetVersion};
 use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec};
+use esker_objects::route::BucketRef;
 use esker_types::{
     BucketName, Code, ErasureMode, FormatLevel, GroupId, MfaDelete, ObjectKey, VersioningState,
 };
@@ -154,7 +155,7 @@ async fn mfa_delete_pauses_emptying_and_refuses_a_new_job() {
     let (state, mfa_delete) = (VersioningState::Enabled, Some(MfaDelete::Enabled));
     let enable =
         |bucket| CommandBody::from(PutVersioning { bucket, state, mfa_delete }).with(Guard::MfaVerified);
-    world.objects.command(&BucketName::parse("bucket").unwrap(), enable).await.unwrap();
+    world.objects.command(&BucketRef::by_name(&BucketName::parse("bucket").unwrap()), enable).await.unwrap();
     let job = resume(&world, &id).await;
     assert!(
         job["state"] == "paused" && job["reason"].as_str().unwrap().to_lowercase().contains("mfa"),

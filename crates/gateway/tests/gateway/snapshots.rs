@@ -5,6 +5,7 @@ use super::permissions::Scene;
 use super::support::people::{call, put_policy};
 use super::support::{Keys, Reply, World};
 use esker_index::command::{CommandBody, Guard, PutVersioning};
+use esker_objects::route::BucketRef;
 use esker_types::{BucketName, MfaDelete, VersioningState};
 use serde_json::{Value, json};
 
@@ -204,7 +205,7 @@ async fn mfa_delete_guards_all_that_gives_up_kept_versions() {
     let (state, mfa_delete) = (VersioningState::Enabled, Some(MfaDelete::Enabled));
     let enable =
         |bucket| CommandBody::from(PutVersioning { bucket, state, mfa_delete }).with(Guard::MfaVerified);
-    world.objects.command(&BucketName::parse("bucket").unwrap(), enable).await.unwrap();
+    world.objects.command(&BucketRef::by_name(&BucketName::parse("bucket").unwrap()), enable).await.unwrap();
     for (action, status) in [
         (TAKE, 200),
         ("action=schedule&count=2&esker-snapshots=&every=60&name=often", 200),

@@ -5,6 +5,7 @@ use crate::support::client::{Connection, RequestBuilder};
 use crate::support::people::{account, call, put_policy, user};
 use crate::support::{Keys, World};
 use esker_access::AccountId;
+use esker_objects::route::BucketRef;
 use esker_types::BucketName;
 use serde_json::{Value, json};
 use std::num::NonZeroU32;
@@ -112,7 +113,7 @@ async fn a_ping_renews_the_lease_and_decides_again() {
     world.clock.advance(Duration::from_secs(40 * 60));
     let (bucket, needed) =
         (BucketName::parse("bucket").unwrap(), world.objects.now().plus_millis(30 * 60_000));
-    while world.objects.feed(&bucket).await.unwrap().unwrap().leased_until < needed {
+    while world.objects.feed(&BucketRef::by_name(&bucket)).await.unwrap().unwrap().leased_until < needed {
         assert_eq!(watch.line().await, Some(json!({ "Records": null })));
     }
     bucket_policy(&world, "Deny").await;

@@ -8,6 +8,7 @@ use esker_index::records::Attachments;
 use esker_objects::data::{CopyDigests, Source as _};
 use esker_objects::find_version::{FoundObject, Wanted};
 use esker_objects::key_ring::MasterKey;
+use esker_objects::route::BucketRef;
 use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_s3::ErrorCode;
 use esker_s3::request::ObjectHeaders;
@@ -20,7 +21,8 @@ fn names() -> (BucketName, ObjectKey) {
 
 async fn current(world: &World) -> Box<FoundObject> {
     let (bucket, key) = names();
-    let wanted = Wanted { bucket: &bucket, key: &key, version: None, detail: Detail::Manifest };
+    let wanted =
+        Wanted { bucket: &BucketRef::by_name(&bucket), key: &key, version: None, detail: Detail::Manifest };
     world.objects.find_unchecked(wanted).await.unwrap().for_read(&key).unwrap()
 }
 
@@ -32,7 +34,7 @@ async fn clients_and_the_handle_read_what_the_other_wrote() {
     for length in [0, 100, 700_000] {
         let new = NewVersion {
             bucket: &bucket,
-            route: objects.confirmed_route(&bucket).await.unwrap(),
+            route: objects.fresh_route(&bucket).await.unwrap(),
             key: &key,
             headers: &ObjectHeaders::default(),
             condition: &WriteCondition::NONE,
@@ -62,8 +64,9 @@ async fn a_version_is_encrypted_in_place_only_if_its_data_matches_its_digests() 
     world.bucket("bucket", Some("Enabled")).await;
     world.put("/bucket/key", bytes(100_000)).send().await.expect(200);
     let (objects, (bucket, key)) = (&world.objects, names());
-    let route = objects.confirmed_route(&bucket).await.unwrap();
-    let entry = objects.attached(&bucket, &key, None).await.unwrap().unwrap().1.found.unwrap();
+    let route = objects.fresh_route(&bucket).await.unwrap();
+    let entry =
+        objects.attached(&BucketRef::by_name(&bucket), &key, None).await.unwrap().unwrap().1.found.unwrap();
     let master = MasterKey {
         key: CipherKey::new([1; 32]),
         mode: EncryptionMode::Managed,

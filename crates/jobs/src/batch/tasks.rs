@@ -87,7 +87,7 @@ async fn is_in_directory(client: &JobClient<'_>, row: &Row) -> bool {
     let objects = client.objects;
     objects.metadata.level(GroupId::DIRECTORY) < FormatLevel::Five
         || objects
-            .route(client.spec.task.target(row))
+            .route_of_name(client.spec.task.target(row))
             .await
             .is_ok_and(|(route, _)| route.group == GroupId::DIRECTORY)
 }

@@ -8,7 +8,7 @@ use esker_index::query::GetOrigin;
 use esker_index::records::Origin;
 use esker_objects::Objects;
 use esker_objects::new_bucket::{Beginnings, NewBucket};
-use esker_objects::route::Route;
+use esker_objects::route::{BucketRef, Route};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, Timestamp, VersioningState};
 use std::time::Duration;
@@ -19,7 +19,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where a bucket came from.
 pub(crate) async fn status(objects: &Objects, name: &BucketName) -> Result<(Route, ImportStatus), S3Error> {
-    let (route, record) = objects.ask(name, |bucket| GetOrigin { bucket }).await?;
+    let (route, record) = objects.ask(&BucketRef::by_name(name), |bucket| GetOrigin { bucket }).await?;
     // A fork is filled like an import, but no import may work on it.
     let status = record
         .filter(|record| record.origin.forked_from().is_none())

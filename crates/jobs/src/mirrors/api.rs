@@ -15,6 +15,7 @@ use esker_objects::mirror::exchange::Question;
 use esker_objects::new_bucket::{Beginnings, Creation, NewBucket};
 use esker_objects::observer::audited;
 use esker_objects::refusal::{refused, s3_error};
+use esker_objects::route::BucketRef;
 use esker_objects::targets::target_id;
 use esker_s3::notification::is_target_name;
 use esker_s3::request::query::Query;
@@ -131,7 +132,7 @@ impl Mirrors {
 
     pub(super) async fn show(&self, name: &BucketName, with_settings: bool) -> Result<Mirror, S3Error> {
         let (_, (status, settings)) =
-            self.objects.ask(name, |bucket| GetMirror { bucket, with_settings }).await?;
+            self.objects.ask(&BucketRef::by_name(name), |bucket| GetMirror { bucket, with_settings }).await?;
         if !status.record.has_mirrored() {
             return Err(refused(Refusal::NotAMirror));
         }
@@ -160,7 +161,7 @@ impl Mirrors {
             );
             S3Error::message(ErrorCode::BucketAlreadyOwnedByYou, message)
         };
-        if objects.bucket(name).await.is_ok() {
+        if objects.bucket(&BucketRef::by_name(name)).await.is_ok() {
             return Err(exists());
         }
         let remote = self.remote(&source).await?;
@@ -172,7 +173,7 @@ impl Mirrors {
             versioning: VersioningState::Unversioned,
         };
         let created = match objects.create_bucket(new).await {
-            Ok(Creation::Created) => objects.fresh_route(name).await,
+            Ok(Creation::Created(route)) => Ok(route),
             created => created.and_then(|_| Err(exists())),
         };
         let started = match created {

@@ -15,7 +15,7 @@ use esker_objects::bucket_access::source_name;
 use esker_objects::metadata::ProposeError;
 use esker_objects::mirror::exchange::Question;
 use esker_objects::refusal::{mirror_filling, refused, s3_error};
-use esker_objects::route::Route;
+use esker_objects::route::{BucketRef, Route};
 use esker_objects::targets::target_id;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, MfaDelete};
@@ -40,8 +40,8 @@ impl Mirrors {
         target: Option<&str>,
         (of, reader): (BucketName, Option<&str>),
     ) -> Result<Mirror, S3Error> {
-        let (route, summary) = self.objects.bucket(name).await?;
         let access = self.objects.bucket_access(name).await?;
+        let (route, summary) = self.objects.bucket(&access.bound).await?;
         sender.may_demote(&access, summary.lock.is_some())?;
         let status = self.status(route).await?;
         let is_meant = |successor: &str| reader.is_none_or(|reader| reader == successor);
@@ -116,8 +116,10 @@ impl Mirrors {
         force: bool,
         with_settings: bool,
     ) -> Result<Mirror, S3Error> {
-        let (route, (status, stored)) =
-            self.objects.ask(name, |bucket| GetMirror { bucket, with_settings: true }).await?;
+        let (route, (status, stored)) = self
+            .objects
+            .ask(&BucketRef::by_name(name), |bucket| GetMirror { bucket, with_settings: true })
+            .await?;
         let link = match &status.record.link {
             Some(link) if link.stage == MirrorStage::Open => link,
             Some(_) => return Err(mirror_filling()),

@@ -70,13 +70,13 @@ impl Kind for Empty {
         }
         let is_filling = access.is_filling();
         if !is_filling {
-            may_start(&authorize_prefix(sender, &bucket, prefix).await?, prefix)?;
+            may_start(&authorize_prefix(sender, &bucket, prefix).await?.for_incarnation(access.id)?, prefix)?;
         } else if let Err(error) = may_empty_filling(sender) {
             // That the bucket is being imported is for those to know who may list it.
             authorize_prefix(sender, &bucket, prefix).await?;
             return Err(error);
         }
-        let (route, summary) = objects.bucket(&bucket).await?;
+        let (route, summary) = objects.bucket(&access.bound).await?;
         if summary.mfa_delete == Some(MfaDelete::Enabled) {
             return Err(needs_mfa_code());
         }
@@ -183,8 +183,7 @@ fn may_start(allowed: &Allowed<'_>, prefix: &str) -> Result<(), S3Error> {
 async fn admit<'a>(sender: &Sender<'a>, job: &Stored) -> Result<Allowed<'a>, S3Error> {
     let allowed =
         authorize_prefix(sender, &bucket_name(job.parameter("bucket"))?, job.parameter("prefix")).await?;
-    let is_same = allowed.bucket()?.id == job.route()?.bucket;
-    if is_same { Ok(allowed) } else { Err(ErrorCode::NoSuchBucket.into()) }
+    allowed.for_incarnation(job.route()?.bucket)
 }
 
 /// One step of a job. Its methods return how many commands they proposed, and what they had to leave.

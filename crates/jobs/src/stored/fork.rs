@@ -27,7 +27,7 @@ use esker_s3::request::snapshots::PERIOD_SECONDS_MAX;
 use esker_s3::request::view::{SEPARATOR, parse_moment};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::KEY_BYTES_MAX;
-use esker_types::{BucketName, ObjectKey, Sequence, VersioningState};
+use esker_types::{BucketId, BucketName, ObjectKey, Sequence, VersioningState};
 use futures::future::join_all;
 
 /// Twelve commands, which are in flight together.
@@ -63,10 +63,10 @@ impl Kind for Fork {
         sender.creator()?;
         let source = reader.bucket()?;
         if source.is_filling() {
-            return Err(objects.no_past(&request.source).await);
+            return Err(objects.no_past(&source.bound).await);
         }
         let at = match given.get("at").map(parse_moment).transpose()? {
-            Some(moment) => Some(reader.view(&request.source, moment).await?.sequence),
+            Some(moment) => Some(reader.view(&source.bound, moment).await?.sequence),
             None => None,
         };
         if at.is_some_and(|at| source.has_imported_past(at)) && !request.accepts_incomplete {
@@ -117,7 +117,7 @@ impl Kind for Fork {
     }
 
     async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        let (source, name) = (bucket_name(job.parameter("of"))?, bucket_name(job.parameter("bucket"))?);
+        let name = bucket_name(job.parameter("bucket"))?;
         let step = Filling {
             objects: &jobs.objects,
             job,
@@ -128,7 +128,7 @@ impl Kind for Fork {
         };
         let after = Some(job.record.cursor.clone()).filter(|cursor| !cursor.is_empty());
         let listing = Listing {
-            bucket: &source,
+            bucket: &step.reader.bucket()?.bound,
             filter: KeyFilter { prefix: job.parameter("prefix").to_owned(), delimiter: None },
             after: after.map(|key| PastMarker { key, version: None, is_inside: false }),
             limit: VERSIONS_PER_STEP,
@@ -199,8 +199,7 @@ fn is_creator(sender: &Sender<'_>, job: &Stored) -> bool {
 async fn admit<'a>(sender: &Sender<'a>, job: &Stored) -> Result<Allowed<'a>, S3Error> {
     let allowed =
         authorize_prefix(sender, &bucket_name(job.parameter("of"))?, job.parameter("prefix")).await?;
-    let is_same = allowed.bucket()?.id.0.to_string() == job.parameter(SOURCE);
-    if is_same { Ok(allowed) } else { Err(ErrorCode::NoSuchBucket.into()) }
+    allowed.for_incarnation(BucketId(job.parameter(SOURCE).parse().map_err(|_| ErrorCode::InternalError)?))
 }
 
 /// Creates the empty fork in its source's group, whose data ids it will share.
@@ -222,14 +221,13 @@ async fn create(
     let beginnings = &Beginnings { lock: None, settings, origin };
     let owner = &objects.identities.latest().owner_name(writer.account().ok_or(ErrorCode::AccessDenied)?);
     let new = NewBucket { name, owner, beginnings, versioning: VersioningState::Unversioned };
-    let group = objects.route(&source.name).await?.0.group;
-    if objects.create_bucket_in(new, group).await? == Creation::Existed {
+    let Creation::Created(route) = objects.create_bucket_in(new, source.group).await? else {
         let message = format!(
             "The bucket {name} already exists. A fork creates its own bucket, so choose another name."
         );
         return Err(S3Error::message(ErrorCode::BucketAlreadyOwnedByYou, message));
-    }
-    objects.fresh_route(name).await
+    };
+    Ok(route)
 }
 
 /// Deletes a fork that could not be started. If this fails too, the job for snapshots does it.

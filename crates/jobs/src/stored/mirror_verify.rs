@@ -18,7 +18,7 @@ use esker_objects::Objects;
 use esker_objects::authorize::Sender;
 use esker_objects::mirror::exchange::Question;
 use esker_objects::refusal::{mirror_filling, refused};
-use esker_objects::route::Route;
+use esker_objects::route::{BucketRef, Route};
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{ObjectKey, Sequence, VersionId};
@@ -76,7 +76,7 @@ impl Kind for MirrorVerify {
         creator.may_operate(Action::ManageMirrors)?;
         let (objects, route, name) = (&*jobs.objects, job.route()?, bucket_name(job.parameter("bucket"))?);
         // The mirror's own feed tells what it has changed beyond the source's page.
-        objects.lease_feed(&name).await?;
+        objects.lease_feed(&BucketRef::bound(&name, route)).await?;
         let remote = jobs.mirrors.remote(&link_of(&jobs.mirrors.status(route).await?)?.source).await?;
         let cursor = CopyCursor::Versions(parse_cursor(&job.record.cursor));
         let page: CopyPage = remote.ask(Question::Present(cursor.clone())).await?;

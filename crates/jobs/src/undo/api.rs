@@ -34,7 +34,7 @@ pub(crate) async fn list(
         let mut shown = Vec::new();
         for job in read(objects, route, None).await? {
             if (filter.with_ended || !job.state.has_ended())
-                && visible(authorize_prefix(sender, &name, &job.spec.prefix).await)?.is_some()
+                && visible(admit(sender, &name, route, &job).await)?.is_some()
             {
                 shown.push(describe(&name, &job)?);
             }
@@ -42,6 +42,16 @@ pub(crate) async fn list(
         Ok::<_, S3Error>(shown)
     };
     Ok(JobPage { jobs: try_join_all(buckets.into_iter().map(of_bucket)).await?.concat(), next })
+}
+
+/// Admits a sender who may see a job that was read along this route.
+async fn admit<'a>(
+    sender: &Sender<'a>,
+    name: &BucketName,
+    route: Route,
+    job: &UndoJob,
+) -> Result<Allowed<'a>, S3Error> {
+    authorize_prefix(sender, name, &job.spec.prefix).await?.for_incarnation(route.bucket)
 }
 
 /// The next buckets of the sender's account; none unless the sender may list them, since a page's end names one.
@@ -106,7 +116,7 @@ async fn find<'a>(
     let Some((bucket, number)) = name.split_once(':').and_then(parse) else { return Ok(None) };
     let route = objects.fresh_route(&bucket).await?;
     let Some(job) = read(objects, route, Some(number)).await?.pop() else { return Ok(None) };
-    Ok(Some((authorize_prefix(sender, &bucket, &job.spec.prefix).await?, route, job)))
+    Ok(Some((admit(sender, &bucket, route, &job).await?, route, job)))
 }
 
 pub(crate) async fn show(objects: &Objects, sender: &Sender<'_>, name: &str) -> Result<Option<Job>, S3Error> {

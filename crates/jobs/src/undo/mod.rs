@@ -116,7 +116,7 @@ impl Undo {
             Request { operation, expected_bucket_owner: None, expected_source_owner: None, at: None };
         let creator = Creator::decode(&job.spec.creator)?;
         let delegate = creator.delegate(&self.0).await?;
-        let allowed = delegate.authorize(&request, &HeaderMap::new()).await?;
+        let allowed = delegate.authorize(&request, &HeaderMap::new()).await?.for_incarnation(id.bucket)?;
         let (keys, effects) = allowed.permitted_undo(&id.name, planned).await?.into_iter().unzip();
         let undo =
             UndoKeys { bucket: id.bucket, keys, author: allowed.author(), entropy: self.0.random.u64() };

@@ -5,6 +5,7 @@ use super::operations::Removes;
 use super::{Allowed, BucketAccess, Need, Owner, object};
 use crate::authorize::sender::Knowledge;
 use crate::observer;
+use crate::route::no_such_bucket;
 use esker_access::{
     Account, Action, Asked, Context, KeyName, On, Operation as Row, Principal, Removal, Resource,
 };
@@ -37,8 +38,8 @@ impl Allowed<'_> {
         self.presumed().is_some()
     }
 
-    /// Finds out whether a write failed under a cached configuration that is outdated. [`Allowed::is_outdated`] then says so, unless
-    /// the write may have been applied.
+    /// Finds out whether a request failed under a cached configuration that is outdated. [`Allowed::is_outdated`] then says so, unless
+    /// it is a write that may have been applied.
     pub async fn review_failure(&self, error: &S3Error) {
         let Some(access) = self.presumed() else { return };
         let objects = self.sender.objects;
@@ -81,6 +82,23 @@ impl Allowed<'_> {
     /// `InternalError` if the request names no bucket that exists.
     pub fn bucket(&self) -> Result<&BucketAccess, S3Error> {
         self.bucket.as_deref().ok_or(ErrorCode::InternalError.into())
+    }
+
+    /// The same for the bucket that the request copies from.
+    ///
+    /// # Errors
+    /// `InternalError` if it is not a copy.
+    pub fn source(&self) -> Result<&BucketAccess, S3Error> {
+        self.source.as_deref().ok_or(ErrorCode::InternalError.into())
+    }
+
+    /// The decision, for work that began earlier in this incarnation. The policy of a later namesake must not decide that.
+    ///
+    /// # Errors
+    /// `NoSuchBucket` if it was made for another.
+    pub fn for_incarnation(self, id: BucketId) -> Result<Self, S3Error> {
+        let bucket = self.bucket()?;
+        if bucket.id == id { Ok(self) } else { Err(no_such_bucket(&bucket.name)) }
     }
 
     /// The account that owns the request's bucket, or that the request acts for if it names none.
@@ -130,7 +148,7 @@ impl Allowed<'_> {
         if !self.sender.depends_on_version(action, Owner::Bucket(bucket)) {
             return as_present;
         }
-        let group = objects.route(name).await?.0.group;
+        let group = bucket.group;
         if objects.metadata.level(group) < FormatLevel::Five {
             return as_present;
         }

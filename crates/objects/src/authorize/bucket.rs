@@ -3,12 +3,12 @@
 use crate::bucket_access::BucketAccess;
 use crate::bucket_settings::{BucketPolicy, BucketSetting, Revocable, kind};
 use crate::handle::Objects;
-use crate::route::Route;
+use crate::route::{BucketRef, Route};
 use esker_access::ObjectOwnership;
 use esker_index::query::{GetBucketSetting, GetMirror};
 use esker_index::records::MirrorRecord;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, FormatLevel};
+use esker_types::{BucketName, FormatLevel};
 use std::sync::Arc;
 
 impl Objects {
@@ -17,20 +17,20 @@ impl Objects {
     /// # Errors
     /// `NoSuchBucket`.
     pub async fn bucket_access(&self, name: &BucketName) -> Result<Arc<BucketAccess>, S3Error> {
-        let (route, settings) = self.settings_of(name).await?;
+        let (route, settings) = self.settings_of(&BucketRef::by_name(name)).await?;
         let kept = self.accesses.with(|kept| kept.get(&route.bucket));
         let level = self.metadata.level(route.group);
         if let Some(access) = kept.filter(|access| access.settings == settings && access.level == level) {
             return Ok(access);
         }
         // In a box, since it is rare and every request would be larger for it.
-        let access = Arc::new(Box::pin(self.read_access(name, route.bucket, settings, level)).await?);
+        let access = Arc::new(Box::pin(self.read_access(name, route, settings, level)).await?);
         self.accesses.with(|kept| kept.insert(route.bucket, Arc::clone(&access)));
         Ok(access)
     }
 
     /// How often a bucket's configuration was changed.
-    async fn settings_of(&self, name: &BucketName) -> Result<(Route, u64), S3Error> {
+    async fn settings_of(&self, name: &BucketRef) -> Result<(Route, u64), S3Error> {
         let (Route { group, .. }, _) = self.route(name).await?;
         if self.metadata.level(group) < FormatLevel::Two {
             // Such a group does not count, and its buckets have no configuration but the versioning.
@@ -50,14 +50,14 @@ impl Objects {
         &self,
         name: &BucketName,
     ) -> Result<Option<Arc<BucketAccess>>, S3Error> {
-        let (Route { bucket, group }, _) = self.route(name).await?;
+        let (Route { bucket, group }, _) = self.route_of_name(name).await?;
         let level = self.metadata.level(group);
         let kept = self.accesses.with(|kept| kept.get(&bucket));
         Ok(kept.filter(|access| level >= FormatLevel::Three && access.level == level))
     }
 
     /// Rules that this release can't read keep nobody out.
-    async fn readable_rules<S: BucketSetting>(&self, name: &BucketName) -> Result<Option<S>, S3Error> {
+    async fn readable_rules<S: BucketSetting>(&self, name: &BucketRef) -> Result<Option<S>, S3Error> {
         match self.bucket_setting(name).await {
             Err(error) if error.code == ErrorCode::InternalError => Ok(None),
             rules => rules,
@@ -68,10 +68,12 @@ impl Objects {
     async fn read_access(
         &self,
         name: &BucketName,
-        id: BucketId,
+        route: Route,
         settings: u64,
         level: FormatLevel,
     ) -> Result<BucketAccess, S3Error> {
+        // Otherwise one bucket could be cached with the policy of its successor.
+        let name = &BucketRef::bound(name, route);
         let (_, summary) = self.bucket(name).await?;
         let policy: Option<BucketPolicy> = self.bucket_setting(name).await?;
         let lifecycle = self.readable_rules(name).await?;
@@ -86,9 +88,11 @@ impl Objects {
             false => MirrorRecord::default(),
         };
         Ok(BucketAccess {
-            id,
+            id: route.bucket,
+            group: route.group,
+            bound: name.clone(),
             mirror: (mirror != MirrorRecord::default()).then(|| Box::new(mirror)),
-            name: name.clone(),
+            name: BucketName::clone(name),
             settings,
             level,
             origin: self.origin(name).await?,

@@ -5,6 +5,7 @@
 
 use super::{Allowed, BucketAccess, Owner, Sender};
 use crate::bucket_settings::decode_acl;
+use crate::route::BucketRef;
 use crate::view::At;
 use bytes::Bytes;
 use esker_access::{
@@ -133,16 +134,16 @@ impl Existing {
 
 impl Sender<'_> {
     /// Resolves a moment, to the same sequence throughout the request.
-    pub(super) async fn view(&self, bucket: &BucketName, moment: Moment) -> Result<At, S3Error> {
+    pub(super) async fn view(&self, bucket: &BucketRef, moment: Moment) -> Result<At, S3Error> {
         let Moment::Snapshot(name) = moment else { return self.objects.view(bucket, moment).await };
         let resolved = || self.seen.snapshots.lock().unwrap_or_else(PoisonError::into_inner);
         let known =
-            resolved().iter().find(|known| (&known.0, known.1) == (bucket, name)).map(|known| known.2);
+            resolved().iter().find(|known| (&known.0, known.1) == (&**bucket, name)).map(|known| known.2);
         if let Some(at) = known {
             return Ok(at);
         }
         let at = self.objects.view(bucket, moment).await?;
-        resolved().push((bucket.clone(), name, at));
+        resolved().push((BucketName::clone(bucket), name, at));
         Ok(at)
     }
 
@@ -242,12 +243,12 @@ impl Sender<'_> {
         entry: &VersionEntry,
     ) -> Result<Option<Bytes>, S3Error> {
         let (objects, VersionEntry { key, sequence, record, .. }) = (self.objects, entry);
-        let group = objects.route(&bucket.name).await?.0.group;
+        let group = bucket.group;
         if objects.metadata.level(group) >= FormatLevel::Five {
             let query = GetStoredVersion { bucket: bucket.id, key: key.clone(), sequence: *sequence };
             return Ok(objects.metadata.ask(group, query).await?.and_then(|stored| stored.foreign_acl));
         }
-        let present = objects.attached(&bucket.name, key, Some(&record.id)).await?.map(|(_, answer)| answer);
+        let present = objects.attached(&bucket.bound, key, Some(&record.id)).await?.map(|(_, answer)| answer);
         let is_same =
             |answer: &VersionAnswer| answer.found.as_ref().is_some_and(|it| it.sequence == *sequence);
         Ok(present.filter(is_same).and_then(|answer| answer.acl))
@@ -264,7 +265,8 @@ impl Sender<'_> {
         let own = &bucket.account.canonical;
         if let Some(moment) = at {
             // Nothing changes it any more.
-            let past = self.objects.past_version(name, key, version, self.view(name, moment).await?).await?;
+            let at = self.view(&bucket.bound, moment).await?;
+            let past = self.objects.past_version(&bucket.bound, key, version, at).await?;
             let entry = past.found.map(|found| found.entry);
             let foreign = entry.filter(|entry| bucket.has_acls() && entry.record.access.owner.is_some());
             let acl = match &foreign {
@@ -277,7 +279,7 @@ impl Sender<'_> {
         if let Some((_, existing)) = self.seen.find(bucket.id, key, version) {
             return Ok(existing);
         }
-        let Some((id, answer)) = self.objects.attached(name, key, version).await? else {
+        let Some((id, answer)) = self.objects.attached(&bucket.bound, key, version).await? else {
             return Ok(Arc::default());
         };
         let target = Target { bucket: id, key: key.clone() };

@@ -2,10 +2,11 @@
 
 use super::Allowed;
 use crate::find_version::{Found, Naming, Wanted, found};
+use crate::route::BucketRef;
 use crate::view::At;
 use esker_s3::S3Error;
 use esker_s3::request::{CopySource, ReadConditions, embedded_version};
-use esker_types::{BucketName, Moment, Sequence};
+use esker_types::{Moment, Sequence};
 
 impl Allowed<'_> {
     /// Finds what a read names. A key that has no version at all but ends in `?versionId=ID` names that version of the rest
@@ -37,7 +38,7 @@ impl Allowed<'_> {
     ///
     /// # Errors
     /// As [`Objects::view`](crate::Objects::view).
-    pub async fn view(&self, bucket: &BucketName, moment: Moment) -> Result<At, S3Error> {
+    pub async fn view(&self, bucket: &BucketRef, moment: Moment) -> Result<At, S3Error> {
         self.sender.view(bucket, moment).await
     }
 
@@ -49,8 +50,9 @@ impl Allowed<'_> {
         conditions: &mut ReadConditions,
     ) -> Result<Option<Sequence>, S3Error> {
         let Some(moment) = source.at else { return Ok(None) };
-        let at = self.view(&source.bucket, moment).await?;
-        self.sender.objects.pin(source, conditions, at).await
+        let bucket = &self.source()?.bound;
+        let at = self.view(bucket, moment).await?;
+        self.sender.objects.pin(bucket, source, conditions, at).await
     }
 
     /// Tells an object of a fork for which buckets its SSE-C envelope may be sealed.

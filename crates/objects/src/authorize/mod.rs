@@ -135,9 +135,9 @@ impl<'a> Sender<'a> {
         });
         if matches!(row, Row::AbortMultipartUpload | Row::ListParts) {
             // In a box, as all that few requests need.
-            self.has_begun_upload = Box::pin(self.has_begun(&request.operation)).await?;
+            self.has_begun_upload = Box::pin(self.has_begun(&request.operation, bucket.as_deref())).await?;
         }
-        let step = self.step(&request.operation).await?;
+        let step = self.step(&request.operation, bucket.as_deref()).await?;
         let manages_readers = self.manages_readers(row, bucket.as_deref());
         let mut removal = Removal::Allowed;
         // Only the body names a role; see `may_pass_role`.

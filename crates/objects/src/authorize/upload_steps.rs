@@ -2,7 +2,7 @@
 //! values of that first request (access 21).
 
 use super::context::{OF_OBJECTS, header_text};
-use super::{Allowed, Given, Sender};
+use super::{Allowed, BucketAccess, Given, Sender};
 use crate::route::Route;
 use crate::upload::{Upload, explain, may_be_of};
 use esker_access::{Context, KeyName, Operation as Row, Removal};
@@ -38,13 +38,18 @@ pub(super) enum Values<'a> {
 
 impl Sender<'_> {
     /// Looks up the upload that a request continues, if it is such a step. A missing upload is no error before the decision.
-    pub(super) async fn step(&self, operation: &Operation) -> Result<Option<Box<Step>>, S3Error> {
-        let (bucket, key, id, may_be_completed) = match operation {
-            Operation::UploadPart(of) => (&of.bucket, &of.key, of.upload, false),
-            Operation::UploadPartCopy(of) => (&of.bucket, &of.key, of.upload, false),
-            Operation::CompleteMultipartUpload(of) => (&of.bucket, &of.key, of.upload, true),
+    pub(super) async fn step(
+        &self,
+        operation: &Operation,
+        bucket: Option<&BucketAccess>,
+    ) -> Result<Option<Box<Step>>, S3Error> {
+        let (key, id, may_be_completed) = match operation {
+            Operation::UploadPart(of) => (&of.key, of.upload, false),
+            Operation::UploadPartCopy(of) => (&of.key, of.upload, false),
+            Operation::CompleteMultipartUpload(of) => (&of.key, of.upload, true),
             _ => return Ok(None),
         };
+        let bucket = &bucket.ok_or(ErrorCode::InternalError)?.bound;
         // In a box, since every request would be larger for it.
         Box::pin(async move {
             let (route, page) = self.objects.find_parts(Upload { bucket, key, id }, 0, 0).await?;

@@ -1,21 +1,25 @@
 //! Uploads in parts. Whoever began one may list and abort it without a permission, unless a policy denies it (access 19).
 
-use super::{Allowed, Sender};
+use super::{Allowed, BucketAccess, Sender};
 use esker_access::{Action, Policies, Principal, Request as Question, decide};
 use esker_index::query::ListUploadParts;
 use esker_index::records::Attachments;
-use esker_s3::S3Error;
 use esker_s3::request::Operation;
+use esker_s3::{ErrorCode, S3Error};
 
 impl Sender<'_> {
     /// Whether the sender began the upload that a request lists or aborts. Root needs no permission anyway.
     ///
     /// # Errors
     /// What the metadata layer's failures mean.
-    pub(super) async fn has_begun(&self, operation: &Operation) -> Result<bool, S3Error> {
-        let (bucket, key, upload) = match operation {
-            Operation::AbortMultipartUpload(of) => (&of.bucket, &of.key, of.upload),
-            Operation::ListParts(of) => (&of.bucket, &of.key, of.upload),
+    pub(super) async fn has_begun(
+        &self,
+        operation: &Operation,
+        bucket: Option<&BucketAccess>,
+    ) -> Result<bool, S3Error> {
+        let (key, upload) = match operation {
+            Operation::AbortMultipartUpload(of) => (&of.key, of.upload),
+            Operation::ListParts(of) => (&of.key, of.upload),
             _ => return Ok(false),
         };
         let is_person = matches!(
@@ -23,7 +27,7 @@ impl Sender<'_> {
             Principal::User(_) | Principal::Session(_) | Principal::Federated(_)
         );
         let Some(sender) = self.author().filter(|_| is_person) else { return Ok(false) };
-        let (route, _) = self.objects.route(bucket).await?;
+        let route = bucket.ok_or(ErrorCode::InternalError)?.route();
         let query = ListUploadParts { bucket: route.bucket, key: key.clone(), upload, after: 0, limit: 0 };
         let page = self.objects.metadata.ask(route.group, query).await?;
         Ok(page.is_some_and(|page| page.upload.attachments.author == Some(sender)))

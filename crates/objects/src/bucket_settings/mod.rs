@@ -17,7 +17,7 @@ pub use repair::{POLICY_SETTING, closed_policy, policy_text};
 pub use revocable::{Revocable, Revoke};
 
 use crate::handle::Objects;
-use crate::route::Route;
+use crate::route::{BucketRef, Route};
 use bytes::Bytes;
 use esker_index::command::PutBucketSetting;
 use esker_index::query::{GetBucketSetting, SettingKind};
@@ -46,14 +46,14 @@ impl Objects {
     ///
     /// # Errors
     /// `NoSuchBucket`. `InternalError` if this release can't read it: to go on without it could let in whom it keeps out.
-    pub async fn bucket_setting<S: BucketSetting>(&self, name: &BucketName) -> Result<Option<S>, S3Error> {
+    pub async fn bucket_setting<S: BucketSetting>(&self, name: &BucketRef) -> Result<Option<S>, S3Error> {
         self.counted_bucket_setting(name).await.map(|(_, setting)| setting)
     }
 
     /// The same, and how often the bucket's configuration was changed.
     async fn counted_bucket_setting<S: BucketSetting>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
     ) -> Result<(u64, Option<S>), S3Error> {
         let (Route { group, .. }, _) = self.route(name).await?;
         if self.metadata.level(group) < FormatLevel::Two {
@@ -76,7 +76,7 @@ impl Objects {
     /// `NoSuchBucket`; `NotImplemented` until an upgrade is finished.
     pub async fn set_bucket_setting<S: BucketSetting>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         setting: Option<&S>,
     ) -> Result<(), S3Error> {
         let (Route { group, .. }, _) = self.route(name).await?;
@@ -94,7 +94,7 @@ impl Objects {
     /// the bucket's configuration all the time.
     pub async fn change_bucket_setting<S: BucketSetting>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         change: impl Fn(Option<S>) -> Result<Option<S>, S3Error>,
     ) -> Result<(), S3Error> {
         let (Route { group, .. }, _) = self.route(name).await?;
@@ -112,7 +112,7 @@ impl Objects {
 
     async fn put_bucket_setting<S: BucketSetting>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         setting: Option<&S>,
         known: Option<u64>,
     ) -> Result<(), S3Error> {

@@ -5,6 +5,7 @@ use super::{READER_OWNER, settings};
 use crate::feed::ReaderCaller;
 use crate::handle::Objects;
 use crate::refusal::{refused, s3_error};
+use crate::route::BucketRef;
 use bytes::Bytes;
 use esker_index::command::{ChangeMirror, MirrorChange, ReaderChange};
 use esker_index::query::{
@@ -50,6 +51,8 @@ impl Objects {
             return Ok(Served::Message(encode(&self.mirrorable_buckets(visitor).await?)));
         };
         (visitor.may_mirror)(&name)?;
+        // That permission is for the name: no bucket's policy has a say in it.
+        let name = BucketRef::by_name(&name);
         if !ReaderRecord::is_name(&reader) {
             return Err(S3Error::message(
                 ErrorCode::InvalidArgument,
@@ -109,7 +112,7 @@ impl Objects {
 
     async fn standing(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         reader: &str,
         promoted_at: Option<Sequence>,
     ) -> Result<Option<Standing>, S3Error> {
@@ -130,7 +133,7 @@ impl Objects {
 
     async fn at_position<T, Q: TypedQuery<Answer = Option<Result<T, PositionError>>>>(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         query: impl Fn(BucketId) -> Q,
     ) -> Result<(BucketId, T), S3Error> {
         let (route, answer) = self.ask(name, query).await?;
@@ -139,7 +142,7 @@ impl Objects {
 
     async fn changes_for_mirror(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         reader: &str,
         after: Position,
     ) -> Result<(BucketId, MirrorChanges), S3Error> {

@@ -4,6 +4,7 @@ use super::Served;
 use super::exchange::{CHECKSUM, CHECKSUM_BYTES};
 use crate::data::{CopyDigests, DataKey, ReadVersion, Source as _, VersionReader};
 use crate::handle::Objects;
+use crate::route::BucketRef;
 use crate::write::DEFAULT_CHECKSUM;
 use bytes::Bytes;
 use esker_index::query::GetStoredVersion;
@@ -11,7 +12,7 @@ use esker_index::records::{ManifestBody, ManifestRecord, MirroredVersion, Versio
 use esker_s3::checksum::ChecksumState;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
-use esker_types::{BucketId, BucketName, ByteRange, Checksum, ManifestId, ObjectKey, Sequence};
+use esker_types::{BucketId, ByteRange, Checksum, ManifestId, ObjectKey, Sequence};
 use futures::{StreamExt as _, stream};
 
 /// A version, by its key and its sequence.
@@ -20,7 +21,7 @@ type Placed<'a> = (&'a ObjectKey, Sequence);
 impl Objects {
     pub(super) async fn serve_extent(
         &self,
-        name: &BucketName,
+        name: &BucketRef,
         (key, sequence): Placed<'_>,
         manifest: ManifestId,
         number: u16,

@@ -4,6 +4,7 @@ use super::chosen_parts::{ChosenParts, check_replay, invalid_part};
 use super::{Upload, explain};
 use crate::find_version::Wanted;
 use crate::handle::Objects;
+use crate::route::BucketRef;
 use crate::write::{explain as explain_condition, written};
 use esker_index::command::{CommandBody, CompletePart, CompleteUpload, Target};
 use esker_index::outcome::Written;
@@ -24,11 +25,12 @@ impl Objects {
     /// `NoSuchUpload`, `InvalidPart`, `InvalidPartOrder`, `EntityTooSmall`, `BadDigest`, `PreconditionFailed`.
     pub async fn complete_upload(
         &self,
+        bucket: &BucketRef,
         input: &CompleteMultipartUpload,
         named: &[CompletedPart],
         guard: impl Fn(CommandBody) -> CommandBody,
     ) -> Result<(Written, Option<Envelope>), S3Error> {
-        let CompleteMultipartUpload { bucket, key, upload, condition, .. } = input;
+        let CompleteMultipartUpload { key, upload, condition, .. } = input;
         check_part_order(named)?;
         let etags = named.iter().map(|part| part.etag.clone().ok_or_else(|| invalid_part(part.number)));
         let etags: Vec<ETag> = etags.collect::<Result<_, _>>()?;

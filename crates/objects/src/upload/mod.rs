@@ -11,7 +11,7 @@ use crate::data::{DataKey, Pipeline, Source, Transform};
 use crate::encryption::NewEncryption;
 use crate::handle::Objects;
 use crate::metadata::unexpected;
-use crate::route::Route;
+use crate::route::{BucketRef, Route};
 use crate::write::{Content, Destination};
 use esker_index::command::{AbortUpload, CreateUpload, NewData, PutPart, Target};
 use esker_index::outcome::Done;
@@ -19,13 +19,13 @@ use esker_index::query::{ListUploadParts, PartsPage};
 use esker_index::records::{Attachments, UploadChecksum};
 use esker_s3::request::ObjectHeaders;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, ChecksumAlgorithm, FormatLevel, ObjectKey, Timestamp, UploadId};
+use esker_types::{ChecksumAlgorithm, FormatLevel, ObjectKey, Timestamp, UploadId};
 
 /// Names an upload.
 #[derive(Clone, Copy, Debug)]
 pub struct Upload<'a> {
     /// The bucket.
-    pub bucket: &'a BucketName,
+    pub bucket: &'a BucketRef,
     /// The key.
     pub key: &'a ObjectKey,
     /// The upload id.
@@ -35,7 +35,7 @@ pub struct Upload<'a> {
 /// An upload to create.
 pub struct NewUpload<'a> {
     /// The bucket.
-    pub bucket: &'a BucketName,
+    pub bucket: &'a BucketRef,
     /// The key.
     pub key: &'a ObjectKey,
     /// The content headers and user metadata.

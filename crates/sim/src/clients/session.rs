@@ -13,7 +13,7 @@ use esker_objects::data::{CopyDigests, Pipeline, Source};
 use esker_objects::delete::Deletion;
 use esker_objects::encryption::NewEncryption;
 use esker_objects::new_bucket::{Beginnings, NewBucket};
-use esker_objects::route::Route;
+use esker_objects::route::{BucketRef, Route};
 use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_s3::S3Error;
 use esker_s3::bucket_encryption::BucketEncryption;
@@ -49,7 +49,7 @@ pub struct Session {
     /// The product.
     pub objects: Arc<Objects>,
     /// The bucket.
-    pub bucket: BucketName,
+    pub bucket: BucketRef,
     /// Knows what reads must find.
     pub oracle: Oracle,
     /// Whether the seed has erasure coding, which needs longer values.
@@ -84,7 +84,7 @@ impl WriteOptions {
 impl Session {
     /// Access to another bucket.
     pub fn in_bucket(&self, name: &str) -> Session {
-        Session { bucket: BucketName::parse(name).expect("a good name"), ..self.clone() }
+        Session { bucket: BucketRef::by_name(&BucketName::parse(name).expect("a good name")), ..self.clone() }
     }
 
     /// The format level, as far as this process knows.

@@ -97,7 +97,7 @@ impl Session {
         options: &WriteOptions,
     ) -> Result<Written, S3Error> {
         let request = CompleteMultipartUpload {
-            bucket: self.bucket.clone(),
+            bucket: (*self.bucket).clone(),
             key: upload.key.clone(),
             upload: upload.id,
             condition: options.condition.clone(),
@@ -105,7 +105,8 @@ impl Session {
             checksum: None,
             checksum_type: None,
         };
-        let (written, _) = self.objects.complete_upload(&request, &upload.parts, identity).await?;
+        let (written, _) =
+            self.objects.complete_upload(&self.bucket, &request, &upload.parts, identity).await?;
         self.oracle.saw(if upload.parts.len() > 1 {
             "upload of two parts completed"
         } else {

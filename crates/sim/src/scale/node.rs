@@ -21,6 +21,7 @@ use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer};
 use esker_kv::Engine;
 use esker_metadata::{Formation, MetadataNode, Peer, RaftPlane, Runtime};
 use esker_objects::Objects;
+use esker_objects::route::BucketRef;
 use esker_rpc::grpc::{RemoteMetadata, with_metadata, with_storage};
 use esker_rpc::transport::{Guard, Plane, Routes, serve};
 use esker_rpc::{Metadata, NoLosses, Proposer, Storage, WorkerSlot};
@@ -189,6 +190,7 @@ fn sessions(setup: &Setup, components: esker_objects::Components) -> Vec<Session
     let objects = Arc::new(Objects::new(components, settings));
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
     let bucket = BucketName::parse(&format!("{BUCKET}-{}", setup.machine.at)).expect("a good name");
+    let bucket = BucketRef::by_name(&bucket);
     let first = Session { objects, bucket, oracle: Oracle::default(), has_coding: false, has_mirror: false };
     let further = (1..setup.shape.buckets())
         .map(|number| first.in_bucket(&format!("{}-{number}", first.bucket.as_str())));

@@ -95,7 +95,7 @@ async fn create(session: &Session, grouping: Grouping, other: GroupId) -> Result
         let group = shared(&metadata.groups().await?).into_iter().find(|group| *group != other);
         GroupChoice::Group(group.ok_or(ErrorCode::ServiceUnavailable)?)
     };
-    let assign = AssignBucket { name: session.bucket.clone(), to };
+    let assign = AssignBucket { name: (*session.bucket).clone(), to };
     match metadata.propose(GroupId::DIRECTORY, assign.into(), None).await {
         Ok(_) | Err(ProposeError::Refused(Refusal::BucketAlreadyExists)) => session.create(None).await,
         Err(error) => Err(s3_error(error)),

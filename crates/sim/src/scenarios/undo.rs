@@ -122,7 +122,8 @@ async fn start(session: &Session, Span { goal, base }: Span) -> Result<(), S3Err
         planned: None,
         accepts_incomplete: false,
     };
-    let operation = Operation::UndoJobs(UndoJobs { bucket: bucket.clone(), prefix: String::new(), action });
+    let operation =
+        Operation::UndoJobs(UndoJobs { bucket: (**bucket).clone(), prefix: String::new(), action });
     let request = Request { operation, expected_bucket_owner: None, expected_source_owner: None, at: None };
     let allowed = root(objects).authorize(&request, &HeaderMap::new()).await?;
     let creator = objects.undo_creator(&allowed, session.group().await?)?;

@@ -21,6 +21,7 @@ use esker_cluster::{
 use esker_env::{Random as _, SeededRandom};
 use esker_iam::IdentityKey;
 use esker_jobs::{Jobs, Pacer, UserJobComponents};
+use esker_objects::route::BucketRef;
 use esker_objects::{Components, Objects, Settings};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::{BlobStore, Metadata, Proposer};
@@ -226,7 +227,7 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
     let session = Session {
         objects,
-        bucket: BucketName::parse(BUCKET).expect("a good name"),
+        bucket: BucketRef::by_name(&BucketName::parse(BUCKET).expect("a good name")),
         oracle: gateway.oracle.clone(),
         has_coding: gateway.plan.scale.features.coding.is_some(),
         has_mirror: gateway.plan.scale.features.mirror,

@@ -4,6 +4,7 @@
 
 mod arrows;
 mod banned_text;
+mod bound_buckets;
 mod changelog;
 mod code_paths;
 mod cycles;
@@ -68,6 +69,7 @@ const RULES: &[(&str, Rule)] = &[
     ("import cycles", cycles::check),
     ("forbidden dependencies", dependencies::check),
     ("pure crates", pure::check),
+    ("bound buckets", bound_buckets::check),
     ("file length", length::check),
     ("file headers", headers::check),
     ("banned text", banned_text::check),

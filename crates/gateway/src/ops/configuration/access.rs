@@ -4,13 +4,13 @@ use super::{OpBody, OpContext, absent};
 use crate::reply::{Reply, empty, xml};
 use esker_access::{Acl, ObjectOwnership, PublicAccessBlock};
 use esker_objects::bucket_settings::{Revocable, Revoke};
+use esker_objects::route::BucketRef;
 use esker_s3::xml::results::PublicAccessBlockConfiguration;
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
 use hyper::http::StatusCode;
 
-pub(super) async fn get_block(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get_block(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     Ok(shown_block(shown(cx, bucket, ErrorCode::NoSuchPublicAccessBlock).await?))
 }
 
@@ -31,11 +31,7 @@ pub(super) fn shown_block(block: PublicAccessBlock) -> Reply {
     xml(document.to_xml())
 }
 
-pub(super) async fn put_block(
-    cx: OpContext<'_>,
-    bucket: &BucketName,
-    body: OpBody,
-) -> Result<Reply, S3Error> {
+pub(super) async fn put_block(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
     let block = block_of(cx, body).await?;
     cx.core.set_bucket_setting(bucket, Some(&Revocable::Set(block))).await?;
     Ok(empty(StatusCode::OK))
@@ -52,18 +48,18 @@ pub(super) async fn block_of(cx: OpContext<'_>, body: OpBody) -> Result<PublicAc
     })
 }
 
-pub(super) async fn delete_block(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn delete_block(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     revoke::<PublicAccessBlock>(cx, bucket).await
 }
 
-pub(super) async fn get_ownership(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get_ownership(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     let ownership: ObjectOwnership = shown(cx, bucket, ErrorCode::OwnershipControlsNotFound).await?;
     Ok(xml(write::ownership_controls(ownership.text())))
 }
 
 pub(super) async fn put_ownership(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     body: OpBody,
 ) -> Result<Reply, S3Error> {
     let name = read::ownership_controls(&body.document(cx).await?)?;
@@ -82,19 +78,19 @@ pub(super) async fn put_ownership(
     Ok(empty(StatusCode::OK))
 }
 
-pub(super) async fn delete_ownership(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn delete_ownership(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     revoke::<ObjectOwnership>(cx, bucket).await
 }
 
 /// What a GET shows: what is in force, unless it was deleted.
-async fn shown<T: Revoke>(cx: OpContext<'_>, bucket: &BucketName, deleted: ErrorCode) -> Result<T, S3Error> {
+async fn shown<T: Revoke>(cx: OpContext<'_>, bucket: &BucketRef, deleted: ErrorCode) -> Result<T, S3Error> {
     match cx.core.bucket_setting(bucket).await? {
         Some(Revocable::Deleted) => Err(absent(deleted, bucket)),
         stored => Ok(Revocable::in_force(stored)),
     }
 }
 
-async fn revoke<T: Revoke>(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+async fn revoke<T: Revoke>(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     cx.core.set_bucket_setting(bucket, Some(&Revocable::<T>::Deleted)).await?;
     Ok(empty(StatusCode::NO_CONTENT))
 }

@@ -36,14 +36,15 @@ pub(in crate::ops) async fn put_bucket(
     if let Some(acl) = accepted(cx, bucket, &given, given.for_bucket(owner))? {
         // One that is its owner's alone needs no list.
         let acl = Some(acl).filter(|acl| !acl.is_private_to(owner));
-        cx.core.set_bucket_setting(&input.bucket, acl.as_ref()).await?;
+        cx.core.set_bucket_setting(cx.bucket()?, acl.as_ref()).await?;
     }
     Ok(empty(StatusCode::OK))
 }
 
 pub(in crate::ops) async fn get_object(cx: OpContext<'_>, input: &GetObjectAcl) -> Result<Reply, S3Error> {
-    let GetObjectAcl { bucket: name, key, version } = input;
-    let (route, _) = cx.core.route(name).await?;
+    let GetObjectAcl { key, version, .. } = input;
+    let name = cx.bucket()?;
+    let route = cx.route()?;
     // Before level 3 there are no lists, and not everybody knows the question.
     let has_acls = cx.core.metadata.level(route.group) >= FormatLevel::Three;
     let detail = if has_acls { Detail::Attachments } else { Detail::Record };
@@ -66,8 +67,9 @@ pub(in crate::ops) async fn put_object(
     input: PutObjectAcl,
     body: OpBody,
 ) -> Result<Reply, S3Error> {
-    let PutObjectAcl { bucket: name, key, version, acl } = input;
-    let wanted = Wanted { bucket: &name, key: &key, version: version.clone(), detail: Detail::Record };
+    let PutObjectAcl { key, version, acl, .. } = input;
+    let name = cx.bucket()?;
+    let wanted = Wanted { bucket: name, key: &key, version: version.clone(), detail: Detail::Record };
     let object = cx.find(wanted).await?.for_put_acl(&key)?;
     let given = given(cx, acl, body).await?;
     let bucket = cx.allowed.bucket()?;
@@ -76,7 +78,7 @@ pub(in crate::ops) async fn put_object(
     let Some(acl) = accepted(cx, bucket, &given, given.for_object(&owner, own))? else {
         return Ok(empty(StatusCode::OK).with_version(object.shown_version));
     };
-    let (route, _) = cx.core.route(&name).await?;
+    let route = cx.route()?;
     cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
     let acl = Some(acl).filter(|acl| !acl.is_private_to(&owner)).map(|acl| encode_acl(&acl));
     // The version may have been named inside of the key.
@@ -85,7 +87,7 @@ pub(in crate::ops) async fn put_object(
         let target = Target { bucket, key: object.key.clone() };
         cx.allowed.guarded(PutAcl { target, version: version.clone(), acl: acl.clone() }.into())
     };
-    let version = changed(cx.core.command(&name, command).await, &key, "PUT")?;
+    let version = changed(cx.core.command(name, command).await, &key, "PUT")?;
     Ok(empty(StatusCode::OK).with_version(version))
 }
 

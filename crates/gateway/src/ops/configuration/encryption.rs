@@ -2,14 +2,14 @@
 
 use super::{OpBody, OpContext, absent};
 use crate::reply::{Reply, empty, xml};
+use esker_objects::route::BucketRef;
 use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
 use esker_s3::xml::read;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
 use hyper::http::StatusCode;
 
 /// What new objects get, whether the bucket says so or the server.
-pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     let own: Option<BucketEncryption> = cx.core.bucket_setting(bucket).await?;
     let is_set = own.is_some();
     let mut encryption = own.unwrap_or_default();
@@ -22,7 +22,7 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply,
     }
 }
 
-pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketName, body: OpBody) -> Result<Reply, S3Error> {
+pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
     let encryption = read::bucket_encryption(&body.document(cx).await?)?;
     // A default that no write could follow is refused now.
     match &encryption.default {

@@ -6,14 +6,14 @@ use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use crate::settings::Transitions;
 use esker_index::command::CommandBody;
 use esker_objects::bucket_settings::BucketSetting as _;
+use esker_objects::route::BucketRef;
 use esker_s3::lifecycle::{LifecycleConfiguration, TRANSITION_MINIMUM, TransitionMinimum};
 use esker_s3::request::operation::PutBucketLifecycleConfiguration;
 use esker_s3::xml::read::lifecycle_rules;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
 use hyper::http::{HeaderName, StatusCode};
 
-pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     let rules = cx.core.bucket_setting::<LifecycleConfiguration>(bucket).await?;
     let rules = rules.ok_or_else(|| absent(ErrorCode::NoSuchLifecycleConfiguration, bucket))?;
     Ok(with_minimum(xml(rules.to_xml()), rules.transition_minimum))
@@ -24,7 +24,8 @@ pub(in crate::ops) async fn put(
     input: PutBucketLifecycleConfiguration,
     body: OpBody,
 ) -> Result<Reply, S3Error> {
-    let PutBucketLifecycleConfiguration { bucket, transition_minimum } = input;
+    let PutBucketLifecycleConfiguration { transition_minimum, .. } = input;
+    let bucket = cx.bucket()?;
     let rules = lifecycle_rules(&body.document(cx).await?)?;
     let configuration = LifecycleConfiguration { rules, transition_minimum };
     if configuration.has_transitions() && cx.core.settings.transitions == Transitions::Refused {
@@ -35,7 +36,7 @@ pub(in crate::ops) async fn put(
     if configuration.encode().len() > CommandBody::SETTING_BYTES_MAX {
         return Err(ErrorCode::MaxMessageLengthExceeded.into());
     }
-    cx.core.set_bucket_setting(&bucket, Some(&configuration)).await?;
+    cx.core.set_bucket_setting(bucket, Some(&configuration)).await?;
     Ok(with_minimum(empty(StatusCode::OK), transition_minimum))
 }
 

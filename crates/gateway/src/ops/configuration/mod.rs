@@ -23,6 +23,7 @@ use crate::reply::{Reply, empty, xml};
 use esker_index::command::PutBucketLock;
 use esker_objects::bucket_settings::BucketSetting;
 use esker_objects::replication::Replication;
+use esker_objects::route::BucketRef;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
@@ -32,7 +33,7 @@ use esker_s3::website::WebsiteConfiguration;
 use esker_s3::xml::fixed::{self, Fixed};
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel};
+use esker_types::FormatLevel;
 use hyper::http::StatusCode;
 
 pub(super) async fn run(
@@ -40,7 +41,8 @@ pub(super) async fn run(
     input: &BucketConfiguration,
     body: Option<OpBody>,
 ) -> Result<Reply, S3Error> {
-    let BucketConfiguration { bucket, operation, skips_validation } = input;
+    let BucketConfiguration { operation, skips_validation, .. } = input;
+    let bucket = cx.bucket()?;
     let body = || body.ok_or(S3Error::new(ErrorCode::InternalError));
     match operation {
         Op::GetBucketPolicy => policy::get(cx, bucket).await,
@@ -97,7 +99,7 @@ pub(super) async fn run(
         },
         Op::PutObjectLockConfiguration => {
             let lock = read::object_lock_configuration(&body()?.document(cx).await?)?;
-            let (route, _) = cx.core.route(bucket).await?;
+            let route = cx.route()?;
             cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
             cx.core
                 .command(bucket, |bucket| cx.allowed.attributed(PutBucketLock { bucket, lock }.into()))
@@ -145,11 +147,11 @@ pub(super) async fn run(
 }
 
 /// The error for a configuration that the bucket has not.
-fn absent(code: ErrorCode, bucket: &BucketName) -> S3Error {
+fn absent(code: ErrorCode, bucket: &BucketRef) -> S3Error {
     S3Error::new(code).with_extra("BucketName", bucket.as_str())
 }
 
-async fn delete<S: BucketSetting>(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+async fn delete<S: BucketSetting>(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     cx.core.set_bucket_setting::<S>(bucket, None).await?;
     Ok(empty(StatusCode::NO_CONTENT))
 }

@@ -6,15 +6,16 @@ use esker_access::AccountId;
 use esker_index::command::PutNotifications;
 use esker_index::records::TargetKind;
 use esker_objects::bucket_settings::BucketSetting as _;
+use esker_objects::route::BucketRef;
 use esker_objects::targets::target_id;
 use esker_s3::notification::{NotificationConfiguration, NotificationRule, TargetArn};
 use esker_s3::xml::read;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, GroupId};
+use esker_types::{FormatLevel, GroupId};
 use hyper::http::StatusCode;
 use std::collections::BTreeMap;
 
-pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     let configuration: Option<NotificationConfiguration> = cx.core.bucket_setting(bucket).await?;
     Ok(xml(configuration.unwrap_or_default().to_xml()))
 }
@@ -32,16 +33,15 @@ pub(super) async fn put(cx: OpContext<'_>, body: OpBody, skips_validation: bool)
         return Err(S3Error::message(ErrorCode::InvalidArgument, message));
     }
 
-    let (route, _) = cx.core.route(&bucket.name).await?;
+    let route = cx.route()?;
     let needs_level = |group| cx.core.metadata.needs_level(group, FormatLevel::Five);
     if let Err(unfinished) = needs_level(GroupId::DIRECTORY).and_then(|()| needs_level(route.group)) {
         // Rules can exist all the same, if this node has yet to learn of the upgrade.
-        let old: Option<NotificationConfiguration> = cx.core.bucket_setting(&bucket.name).await?;
+        let old: Option<NotificationConfiguration> = cx.core.bucket_setting(&bucket.bound).await?;
         return if stored.is_none() && old.is_none() { Ok(empty(StatusCode::OK)) } else { Err(unfinished) };
     }
 
     let mut command = PutNotifications {
-        // The permissions were decided for this bucket, and not for a later one of the same name.
         bucket: bucket.id,
         configuration: stored,
         targets: Vec::new(),
@@ -59,7 +59,7 @@ pub(super) async fn put(cx: OpContext<'_>, body: OpBody, skips_validation: bool)
         }
         command.targets.push((id, rules.encode()));
     }
-    cx.core.command(&bucket.name, |_| command.clone().into()).await?;
+    cx.core.command(&bucket.bound, |_| command.clone().into()).await?;
     Ok(empty(StatusCode::OK))
 }
 

@@ -5,24 +5,24 @@ use super::{OpBody, OpContext, absent};
 use crate::reply::{Reply, empty, json_document, xml};
 use esker_access::{PolicyKind, PublicAccessBlock};
 use esker_objects::bucket_settings::{BucketPolicy, Revocable};
+use esker_objects::route::BucketRef;
 use esker_s3::xml::results::PolicyStatus;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
 use hyper::http::StatusCode;
 
-pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     // access 48: clients compare the text.
     let kind = PolicyKind::Bucket(bucket.as_str());
     let text = load(cx, bucket).await?.text;
     Ok(json_document(cx.core.identities.latest().policy_to_show(&text, kind)))
 }
 
-pub(super) async fn status(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn status(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     let is_public = load(cx, bucket).await?.policy.is_public();
     Ok(xml(PolicyStatus { is_public }.to_xml()))
 }
 
-pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketName, body: OpBody) -> Result<Reply, S3Error> {
+pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
     let document = body.document(cx).await?;
     let malformed = |why: String| S3Error::message(ErrorCode::MalformedPolicy, why);
     let text = std::str::from_utf8(&document).map_err(|_| malformed("The policy is not UTF-8".to_owned()))?;
@@ -59,7 +59,7 @@ pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketName, body: OpBody) ->
     Ok(empty(StatusCode::NO_CONTENT))
 }
 
-async fn load(cx: OpContext<'_>, bucket: &BucketName) -> Result<BucketPolicy, S3Error> {
+async fn load(cx: OpContext<'_>, bucket: &BucketRef) -> Result<BucketPolicy, S3Error> {
     let policy = cx.core.bucket_setting(bucket).await?;
     policy.ok_or_else(|| absent(ErrorCode::NoSuchBucketPolicy, bucket))
 }

@@ -19,7 +19,7 @@ pub(super) async fn put(cx: OpContext<'_>, body: OpBody, skips_validation: bool)
     for rule in configuration.rules.iter().filter(|rule| rule.is_enabled) {
         cx.allowed.may_under(Action::GetObjectVersion, rule.prefix())?;
     }
-    let (route, summary) = cx.core.bucket(&bucket.name).await?;
+    let (route, summary) = cx.core.bucket(&bucket.bound).await?;
     for group in [GroupId::DIRECTORY, route.group] {
         cx.core.metadata.needs_level(group, FormatLevel::Five)?;
     }
@@ -54,8 +54,8 @@ pub(super) async fn put(cx: OpContext<'_>, body: OpBody, skips_validation: bool)
 }
 
 pub(super) async fn delete(cx: OpContext<'_>) -> Result<Reply, S3Error> {
-    let name = &cx.allowed.bucket()?.name;
-    let level = cx.core.metadata.needs_level(cx.core.route(name).await?.0.group, FormatLevel::Five);
+    let name = cx.bucket()?;
+    let level = cx.core.metadata.needs_level(cx.route()?.group, FormatLevel::Five);
     match level {
         Ok(()) => commit(cx, None).await?,
         // Rules can exist all the same, if this node has yet to learn of the upgrade.
@@ -68,10 +68,9 @@ pub(super) async fn delete(cx: OpContext<'_>) -> Result<Reply, S3Error> {
 }
 
 async fn commit(cx: OpContext<'_>, rules: Option<ReplicationRules>) -> Result<(), S3Error> {
-    // The permissions were decided for this bucket, and not for a later one of the same name.
     let bucket = cx.allowed.bucket()?;
     let command = PutReplication { bucket: bucket.id, rules };
-    cx.core.command(&bucket.name, |_| command.clone().into()).await.map(drop)
+    cx.core.command(&bucket.bound, |_| command.clone().into()).await.map(drop)
 }
 
 fn invalid(message: String) -> S3Error {

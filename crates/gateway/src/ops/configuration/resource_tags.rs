@@ -3,11 +3,11 @@
 use super::super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, xml};
 use esker_objects::authorize::Given;
+use esker_objects::route::BucketRef;
 use esker_s3::request::operation::{ResourceTags, TagsChange};
 use esker_s3::tags::{TagSet, Tagged};
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
 use hyper::http::StatusCode;
 
 pub(in crate::ops) async fn run(
@@ -15,7 +15,8 @@ pub(in crate::ops) async fn run(
     input: ResourceTags,
     body: Option<OpBody>,
 ) -> Result<Reply, S3Error> {
-    let ResourceTags { bucket, change } = input;
+    let ResourceTags { change, .. } = input;
+    let bucket = cx.bucket()?;
     let more = match &change {
         TagsChange::Merge => {
             let body = body.ok_or(ErrorCode::InternalError)?;
@@ -27,11 +28,11 @@ pub(in crate::ops) async fn run(
     };
     let result = match change {
         TagsChange::None => {
-            let tags = cx.core.bucket_setting::<TagSet>(&bucket).await;
+            let tags = cx.core.bucket_setting::<TagSet>(bucket).await;
             tags.map(|tags| xml(write::resource_tags(&tags.unwrap_or_default())))
         }
-        TagsChange::Merge => change_tags(cx, &bucket, |tags| tags.merge(&more, Tagged::Bucket)).await,
-        TagsChange::Remove(keys) => change_tags(cx, &bucket, |tags| Ok(tags.without(&keys))).await,
+        TagsChange::Merge => change_tags(cx, bucket, |tags| tags.merge(&more, Tagged::Bucket)).await,
+        TagsChange::Remove(keys) => change_tags(cx, bucket, |tags| Ok(tags.without(&keys))).await,
     };
     result.map_err(|error| match error.code {
         ErrorCode::NoSuchBucket => ErrorCode::NoSuchResource.into(),
@@ -41,7 +42,7 @@ pub(in crate::ops) async fn run(
 
 async fn change_tags(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     change: impl Fn(TagSet) -> Result<TagSet, S3Error>,
 ) -> Result<Reply, S3Error> {
     let change = |tags: Option<TagSet>| {

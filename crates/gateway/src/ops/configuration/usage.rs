@@ -5,15 +5,16 @@ use crate::reply::{Reply, empty, json};
 use esker_client::api::{BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 use esker_index::command::PutBucketQuota;
 use esker_index::query::{Amount, GetMirror, GetUsage, GetUsageHistory, ListSnapshots, Usage, UsageReport};
+use esker_objects::route::BucketRef;
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel};
+use esker_types::FormatLevel;
 use hyper::http::StatusCode;
 
 /// More than a bucket counts one by one.
 const PREFIXES_MAX: usize = 1_000;
 
-pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     let (route, report) = cx.core.ask(bucket, |bucket| GetUsage { bucket, limit: PREFIXES_MAX }).await?;
     let mut usage = shown(report);
     if cx.core.metadata.level(route.group) >= FormatLevel::Four {
@@ -63,11 +64,7 @@ fn by_kind(usage: Usage) -> HeldByKind {
     }
 }
 
-pub(super) async fn put_quota(
-    cx: OpContext<'_>,
-    bucket: &BucketName,
-    body: OpBody,
-) -> Result<Reply, S3Error> {
+pub(super) async fn put_quota(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
     let quota = serde_json::from_slice::<BucketQuota>(&body.document(cx).await?).map_err(|error| {
         let message = format!("The body must be like {{\"bytes\":1000000}}: {error}");
         S3Error::message(ErrorCode::InvalidRequest, message)
@@ -75,18 +72,13 @@ pub(super) async fn put_quota(
     set(cx, bucket, Some(quota.bytes)).await
 }
 
-pub(super) async fn delete_quota(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn delete_quota(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, S3Error> {
     set(cx, bucket, None).await
 }
 
-async fn set(cx: OpContext<'_>, bucket: &BucketName, quota: Option<u64>) -> Result<Reply, S3Error> {
-    needs_level(cx, bucket).await?;
+async fn set(cx: OpContext<'_>, bucket: &BucketRef, quota: Option<u64>) -> Result<Reply, S3Error> {
+    // Until an upgrade is finished nothing is counted.
+    cx.core.metadata.needs_level(cx.route()?.group, FormatLevel::Three)?;
     cx.core.command(bucket, |bucket| PutBucketQuota { bucket, quota }.into()).await?;
     Ok(empty(StatusCode::NO_CONTENT))
-}
-
-/// Until an upgrade is finished nothing is counted.
-async fn needs_level(cx: OpContext<'_>, bucket: &BucketName) -> Result<(), S3Error> {
-    let (route, _) = cx.core.route(bucket).await?;
-    cx.core.metadata.needs_level(route.group, FormatLevel::Three)
 }

@@ -26,7 +26,8 @@ pub(super) async fn changes(
     input: &ListChanges,
     admission: Admission<'_>,
 ) -> Result<Reply, S3Error> {
-    let ListChanges { bucket, prefix, max, wait, .. } = input;
+    let ListChanges { prefix, max, wait, .. } = input;
+    let bucket = cx.bucket()?;
     let request = ChangeRequest { after: after(cx, input).await?, prefix, max: *max, wait: Duration::ZERO };
     let mut page = cx.core.changes(bucket, request).await?;
     if page.changes.is_empty() && page.is_end && !wait.is_zero() {
@@ -55,7 +56,7 @@ async fn after(cx: OpContext<'_>, input: &ListChanges) -> Result<Position, S3Err
     if !matches!(after, "start" | "end") {
         return position("after", after);
     }
-    let feed = cx.core.feed(&input.bucket).await?;
+    let feed = cx.core.feed(cx.bucket()?).await?;
     let feed = feed.filter(|feed| feed.is_open).ok_or(ErrorCode::NoSuchChangeFeed)?;
     Ok(if after == "start" { feed.start } else { feed.end })
 }

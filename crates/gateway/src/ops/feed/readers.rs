@@ -22,11 +22,11 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &FeedReaders) -> Resul
     };
     let caller = ReaderCaller { id, may_change_others: cx.allowed.manages_readers() };
     if let Some((name, change)) = reader_change(&input.action)? {
-        cx.core.change_reader(&input.bucket, name, &caller, change).await?;
+        cx.core.change_reader(cx.bucket()?, name, &caller, change).await?;
     }
     let feed = match input.action {
-        ReaderAction::Lease => Some(cx.core.lease_feed(&input.bucket).await?),
-        _ => cx.core.feed(&input.bucket).await?,
+        ReaderAction::Lease => Some(cx.core.lease_feed(cx.bucket()?).await?),
+        _ => cx.core.feed(cx.bucket()?).await?,
     };
     let Some(feed) = feed else { return reply(&Feed { start: None, end: None, readers: Vec::new() }) };
     let is_visible = |reader: &&ReaderStatus| caller.may_change_others || reader.record.owner == caller.id;

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use esker_index::records::{ChangeRecord, ChangedVersion, Position};
 use esker_objects::feed::ChangeRequest;
 use esker_objects::observer::{self, Stage};
+use esker_objects::route::BucketRef;
 use esker_s3::events::{EventMessage, MessageStyle};
 use esker_s3::request::Operation;
 use esker_s3::request::operation::ListenBucketNotification;
@@ -32,6 +33,7 @@ type Pieces = mpsc::Sender<Result<Bytes, ReadAborted>>;
 
 struct Watch {
     follower: Follower,
+    bucket: BucketRef,
     input: ListenBucketNotification,
     after: Position,
     ping_at: Instant,
@@ -44,8 +46,9 @@ pub(in crate::ops) async fn run(
 ) -> Result<Reply, S3Error> {
     let operation = Operation::ListenBucketNotification(input.clone());
     let follower = Follower::new(cx.core, admission, cx.allowed, operation)?;
-    let after = cx.core.lease_feed(&input.bucket).await?.end;
-    let mut watch = Watch { follower, after, ping_at: Instant::now() + input.ping, input };
+    let after = cx.core.lease_feed(cx.bucket()?).await?.end;
+    let mut watch =
+        Watch { follower, bucket: cx.bucket()?.clone(), after, ping_at: Instant::now() + input.ping, input };
     let (pieces, body): (Pieces, _) = mpsc::channel(2);
     // Reserved now, so that the end is an error even if the buffer is full then.
     let last = pieces.clone().try_reserve_owned().map_err(|_| ErrorCode::InternalError)?;
@@ -93,7 +96,8 @@ impl Watch {
 
     /// Waits for changes or the next ping. The position moves only if all goes well.
     async fn next_piece(&mut self) -> Result<String, S3Error> {
-        let (core, ListenBucketNotification { bucket, filter, ping }) = (&self.follower.core, &self.input);
+        let (core, bucket) = (&self.follower.core, &self.bucket);
+        let ListenBucketNotification { filter, ping, .. } = &self.input;
         let wait = self.ping_at.saturating_duration_since(Instant::now());
         let request = ChangeRequest { after: self.after, prefix: &filter.prefix, max: EVENTS_MAX, wait };
         let page = core.changes(bucket, request).await?;

@@ -8,7 +8,8 @@ use esker_s3::request::operation::AbortMultipartUpload;
 use hyper::http::StatusCode;
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &AbortMultipartUpload) -> Result<Reply, S3Error> {
-    let AbortMultipartUpload { bucket, key, upload } = input;
+    let AbortMultipartUpload { key, upload, .. } = input;
+    let bucket = cx.bucket()?;
     cx.core.abort_upload(Upload { bucket, key, id: *upload }).await?;
     Ok(empty(StatusCode::NO_CONTENT))
 }

@@ -14,10 +14,11 @@ pub(in crate::ops) async fn run(
     body: OpBody,
     sent_to: SentTo<'_>,
 ) -> Result<Reply, S3Error> {
-    let CompleteMultipartUpload { bucket, key, .. } = input;
+    let CompleteMultipartUpload { key, .. } = input;
+    let bucket = cx.bucket()?;
     let named = complete_multipart_upload(&body.document(cx).await?)?;
     let (written, envelope) =
-        cx.core.complete_upload(input, &named, |complete| cx.allowed.guarded(complete)).await?;
+        cx.core.complete_upload(bucket, input, &named, |complete| cx.allowed.guarded(complete)).await?;
     let location = format!("{}://{}{}", sent_to.scheme.name(), sent_to.host, sent_to.path);
     let result = CompleteMultipartUploadResult {
         location: &location,
@@ -28,5 +29,5 @@ pub(in crate::ops) async fn run(
     };
     let reply = xml(result.to_xml()).with_version(unless_null(written.shown_id.as_ref()));
     let shown = cx.shown_of(envelope.as_ref());
-    Ok(cx.announce_written(shown.on(reply), cx.expiring(bucket, key), &written).await)
+    Ok(cx.announce_written(shown.on(reply), cx.expiring(key), &written).await)
 }

@@ -14,7 +14,6 @@ const CHECKSUM_ALGORITHM: HeaderName = HeaderName::from_static("x-amz-checksum-a
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &CreateMultipartUpload) -> Result<Reply, S3Error> {
     let CreateMultipartUpload {
-        bucket,
         key,
         headers,
         tags,
@@ -23,8 +22,10 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &CreateMultipartUpload
         checksum,
         encryption: asked,
         storage_class,
+        ..
     } = input;
-    let (route, _) = cx.core.route(bucket).await?;
+    let bucket = cx.bucket()?;
+    let route = cx.route()?;
     let attachments = attachments(cx, route, tags, *lock, acl.as_ref(), *storage_class)?;
     let encryption = cx.new_encryption(route, asked).await?;
     let new = NewUpload {

@@ -14,7 +14,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListParts) -> Resul
         // Its uploads are its import's (import 34).
         return Err(S3Error::new(ErrorCode::NoSuchUpload).with_extra("UploadId", request.upload.to_string()));
     }
-    let upload = Upload { bucket: &request.bucket, key: &request.key, id: request.upload };
+    let upload = Upload { bucket: cx.bucket()?, key: &request.key, id: request.upload };
     let (_, page) = cx.core.parts(upload, request.part_number_marker, usize::from(request.max_parts)).await?;
     let initiated = page.upload.initiated;
     let result = ListPartsResult {

@@ -10,7 +10,8 @@ use esker_s3::request::operation::{ListMultipartUploads, UploadsMarker};
 use esker_s3::xml::results::{ListMultipartUploadsResult, UploadEntry};
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListMultipartUploads) -> Result<Reply, S3Error> {
-    let ListMultipartUploads { bucket, prefix, delimiter, max_uploads, marker, .. } = request;
+    let ListMultipartUploads { prefix, delimiter, max_uploads, marker, .. } = request;
+    let bucket = cx.bucket()?;
     if let Some(UploadsMarker { key, upload: Some(upload) }) = marker
         && !may_be_of(*upload, key)
     {

@@ -17,7 +17,8 @@ pub(in crate::ops) async fn run(
     input: &UploadPart,
     body: OpBody,
 ) -> Result<Reply, S3Error> {
-    let UploadPart { bucket, key, upload, part_number, customer_key } = input;
+    let UploadPart { key, upload, part_number, customer_key, .. } = input;
+    let bucket = cx.bucket()?;
     // Before the body is read: there is no sense in sending 5 GiB to an upload that is not there.
     let upload = Upload { bucket, key, id: *upload };
     let (route, record) = cx.allowed.upload()?;

@@ -17,7 +17,8 @@ use esker_types::ByteRange;
 use esker_types::limits::PUT_BYTES_MAX;
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UploadPartCopy) -> Result<Reply, S3Error> {
-    let UploadPartCopy { bucket, key, upload, part_number, customer_key, .. } = input;
+    let UploadPartCopy { key, upload, part_number, customer_key, .. } = input;
+    let bucket = cx.bucket()?;
     let (mut source, mut source_conditions) = (input.source.clone(), input.source_conditions.clone());
     Box::pin(cx.allowed.pin(&mut source, &mut source_conditions)).await?;
     let upload = Upload { bucket, key, id: *upload };

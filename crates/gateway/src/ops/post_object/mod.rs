@@ -94,7 +94,7 @@ pub(crate) async fn run(
     let response =
         PostResponse { location: &location, bucket: &bucket, key: &key, etag: written.etag.clone() };
     let reply = encryption.on(reply(&form, &response, &written));
-    Ok(cx.announce_written(reply, cx.expiring(&bucket, &key), &written).await)
+    Ok(cx.announce_written(reply, cx.expiring(&key), &written).await)
 }
 
 /// The reply that the form chooses (object-api 28).

@@ -7,17 +7,18 @@ use crate::reply::Reply;
 use esker_client::api::{self, LifecycleState, Second, Timeline, TimelineStep, sorted};
 use esker_index::command::PutHistory;
 use esker_index::query::{CountChanges, GetHistory, GetSequences, History, LocateVersion};
+use esker_objects::route::BucketRef;
 use esker_s3::request::operation::{GetBucketTimeline, PutBucketHistory};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, ObjectKey, Timestamp, VersionId};
+use esker_types::{FormatLevel, ObjectKey, Timestamp, VersionId};
 
-pub(super) async fn read(core: &Core, bucket: &BucketName) -> Result<History, S3Error> {
+pub(super) async fn read(core: &Core, bucket: &BucketRef) -> Result<History, S3Error> {
     Ok(core.ask(bucket, |bucket| GetHistory { bucket }).await?.1)
 }
 
 pub(in crate::ops) async fn get(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     version: Option<&(ObjectKey, VersionId)>,
 ) -> Result<Reply, S3Error> {
     let History { settings, past, sequence, last_modified } = read(cx.core, bucket).await?;
@@ -49,8 +50,9 @@ pub(in crate::ops) async fn get(
 }
 
 pub(in crate::ops) async fn put(cx: OpContext<'_>, input: &PutBucketHistory) -> Result<Reply, S3Error> {
-    let PutBucketHistory { ref bucket, days, is_lifecycle_paused } = *input;
-    cx.core.metadata.needs_level(cx.core.route(bucket).await?.0.group, FormatLevel::Four)?;
+    let PutBucketHistory { days, is_lifecycle_paused, .. } = *input;
+    let bucket = cx.bucket()?;
+    cx.core.metadata.needs_level(cx.route()?.group, FormatLevel::Four)?;
     cx.core.command(bucket, |bucket| PutHistory { bucket, days, is_lifecycle_paused }.into()).await?;
     get(cx, bucket, None).await
 }
@@ -59,18 +61,18 @@ pub(in crate::ops) async fn timeline(cx: OpContext<'_>, input: &GetBucketTimelin
     if input.from.zip(input.to).is_some_and(|(from, to)| from > to) {
         return Err(S3Error::message(ErrorCode::InvalidArgument, "The timeline ends before it begins."));
     }
-    let history = read(cx.core, &input.bucket).await?;
-    let Some(past) = history.past else { return Err(cx.core.no_past(&input.bucket).await) };
+    let history = read(cx.core, cx.bucket()?).await?;
+    let Some(past) = history.past else { return Err(cx.core.no_past(cx.bucket()?).await) };
     let first = past.exact_since.seconds() + 1;
     let end = cx.core.now().max(history.last_modified).seconds() + 1;
     let seconds =
         edges(input.from.unwrap_or(first).max(first), input.to.unwrap_or(end).min(end), input.steps);
     let (_, sequences) =
-        cx.core.ask(&input.bucket, |bucket| GetSequences { bucket, seconds: seconds.clone() }).await?;
+        cx.core.ask(cx.bucket()?, |bucket| GetSequences { bucket, seconds: seconds.clone() }).await?;
     let counts = match cx.allowed.bucket()?.is_imported() {
         // Below the boundary a difference of sequences is no count (import 17).
         true => {
-            cx.core.ask(&input.bucket, |bucket| CountChanges { bucket, seconds: seconds.clone() }).await?.1
+            cx.core.ask(cx.bucket()?, |bucket| CountChanges { bucket, seconds: seconds.clone() }).await?.1
         }
         false => sequences.windows(2).map(|pair| pair[1].0.saturating_sub(pair[0].0)).collect(),
     };

@@ -25,7 +25,7 @@ struct Jobs<'a> {
 }
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<Reply, S3Error> {
-    let route = cx.core.confirmed_route(&input.bucket).await?;
+    let route = cx.route()?;
     cx.core.metadata.needs_level(route.group, FormatLevel::Four)?;
     let jobs = Jobs { cx, input, route };
     let id = match input.action {
@@ -38,7 +38,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<R
         UndoAction::Show(id) => id,
         UndoAction::Start { to, base, planned, accepts_incomplete } => {
             let base = base.map(Moment::Sequence);
-            let (goal, base) = goal_and_base(cx, &input.bucket, (to, base), accepts_incomplete).await?;
+            let (goal, base) = goal_and_base(cx, cx.bucket()?, (to, base), accepts_incomplete).await?;
             check_exact(cx, goal)?;
             let (prefix, creator) = (input.prefix.clone(), jobs.creator()?);
             jobs.start(UndoSpec { prefix, goal, base, planned, creator }).await?
@@ -54,7 +54,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<R
 impl Jobs<'_> {
     async fn read(&self, id: Option<u64>) -> Result<Vec<UndoJob>, S3Error> {
         let (_, mut jobs) =
-            self.cx.core.ask(&self.input.bucket, |bucket| ListUndoJobs { bucket, job: id }).await?;
+            self.cx.core.ask(self.cx.bucket()?, |bucket| ListUndoJobs { bucket, job: id }).await?;
         jobs.retain(|job| job.spec.prefix.starts_with(&self.input.prefix));
         Ok(jobs)
     }
@@ -67,7 +67,7 @@ impl Jobs<'_> {
     async fn skipped(&self, id: u64, after: Option<String>) -> Result<Reply, S3Error> {
         let job = self.one(id).await?.id;
         let query = |bucket| ListSkippedKeys { bucket, job, after: after.clone() };
-        let (_, (page, next)) = self.cx.core.ask(&self.input.bucket, query).await?;
+        let (_, (page, next)) = self.cx.core.ask(self.cx.bucket()?, query).await?;
         let keys = page
             .0
             .iter()
@@ -81,8 +81,7 @@ impl Jobs<'_> {
         let key = ObjectKey::parse(prefix.clone()).map_err(|_| {
             S3Error::invalid_argument("prefix", prefix, "With holds, the prefix must be a whole key")
         })?;
-        let (_, holds) =
-            core.ask(&self.input.bucket, |bucket| ListHolds { bucket, key: key.clone() }).await?;
+        let (_, holds) = core.ask(self.cx.bucket()?, |bucket| ListHolds { bucket, key: key.clone() }).await?;
         let holds = holds.iter().filter(|(job, _)| job.holds_at(core.now())).map(|(job, versions)| Hold {
             job: job.id,
             state: shown_state(&job.state),
@@ -139,7 +138,7 @@ impl Jobs<'_> {
         let reversal = UndoSpec {
             prefix: spec.prefix,
             goal: UndoGoal::Reverse { job: id, base: spec.base },
-            base: self.cx.core.bucket(&self.input.bucket).await?.1.sequence,
+            base: self.cx.core.bucket(self.cx.bucket()?).await?.1.sequence,
             planned: Some(restored + returned + deleted),
             creator: self.creator()?,
         };

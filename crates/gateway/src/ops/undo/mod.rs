@@ -8,7 +8,6 @@ pub(super) mod jobs;
 
 use super::OpContext;
 use super::attach::author;
-
 use crate::reply::{Reply, json};
 use esker_client::api::{self, Effect, Time, UndoStep};
 use esker_index::command::{CommandBody, UndoKeys, UndoneKey};
@@ -16,10 +15,11 @@ use esker_index::outcome::Done;
 use esker_index::query::{Difference, DifferencesPage, ListDifferences, ListRecoverable, PastEntry};
 use esker_index::records::{UndoEffect, UndoGoal};
 use esker_objects::metadata::unexpected;
+use esker_objects::route::BucketRef;
 use esker_objects::undo::undo_error;
 use esker_s3::request::operation::{DiffBucket, UndoBucket};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, Moment, Sequence, VersioningState};
+use esker_types::{Moment, Sequence, VersioningState};
 use hyper::http::StatusCode;
 use serde::Serialize;
 
@@ -27,7 +27,8 @@ use serde::Serialize;
 const DIFFERENCES_MAX: usize = 1_000;
 
 pub(super) async fn diff(cx: OpContext<'_>, input: &DiffBucket) -> Result<Reply, S3Error> {
-    let DiffBucket { bucket, from, to, prefix, after, accepts_incomplete } = input;
+    let DiffBucket { from, to, prefix, after, accepts_incomplete, .. } = input;
+    let bucket = cx.bucket()?;
     let is_to_now = to.is_none();
     let (from, to) = goal_and_base(cx, bucket, (*from, *to), *accepts_incomplete).await?;
     let moving = is_to_now && cx.core.bucket(bucket).await?.1.versioning == VersioningState::Unversioned;
@@ -52,7 +53,8 @@ pub(super) async fn diff(cx: OpContext<'_>, input: &DiffBucket) -> Result<Reply,
 }
 
 pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply, S3Error> {
-    let UndoBucket { bucket, to, base, prefix, after } = input;
+    let UndoBucket { to, base, prefix, after, .. } = input;
+    let bucket = cx.bucket()?;
     let (to, base) = span(cx, bucket, *to, base.map(Moment::Sequence)).await?;
     check_exact(cx, UndoGoal::Exact(to))?;
     let limit = CommandBody::UNDO_KEYS_MAX;
@@ -62,7 +64,7 @@ pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply,
     let (tried, left): (Vec<_>, Vec<_>) = keys.into_iter().partition(|(_, effect)| effect.adds_version());
     let skipped = match tried.is_empty() {
         true => Vec::new(),
-        false => commit(cx, bucket, tried.iter().map(|(key, _)| key.clone()).collect()).await?,
+        false => commit(cx, tried.iter().map(|(key, _)| key.clone()).collect()).await?,
     };
     for (position, (UndoneKey { key, .. }, effect)) in (0u32..).zip(tried.into_iter().chain(left)) {
         match if skipped.contains(&position) { UndoEffect::Changed } else { effect } {
@@ -104,7 +106,7 @@ pub(super) fn reply(document: &impl Serialize) -> Result<Reply, S3Error> {
 /// As [`span`], but the first moment may be one that is no longer known exactly, if the sender accepts that.
 async fn goal_and_base(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     (from, to): (Moment, Option<Moment>),
     accepts_incomplete: bool,
 ) -> Result<(UndoGoal, Sequence), S3Error> {
@@ -140,7 +142,7 @@ fn check_exact(cx: OpContext<'_>, goal: UndoGoal) -> Result<(), S3Error> {
 /// The sequences of both moments; the second one is now if it is not given.
 async fn span(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     from: Moment,
     to: Option<Moment>,
 ) -> Result<(Sequence, Sequence), S3Error> {
@@ -158,7 +160,7 @@ async fn span(
 
 async fn differences(
     cx: OpContext<'_>,
-    bucket: &BucketName,
+    bucket: &BucketRef,
     (goal, to): (UndoGoal, Sequence),
     prefix: &str,
     after: Option<&String>,
@@ -190,8 +192,8 @@ fn shown(cx: OpContext<'_>, entry: PastEntry) -> api::Version {
 }
 
 /// Takes keys back. Returns the positions of those that were written meanwhile.
-async fn commit(cx: OpContext<'_>, bucket: &BucketName, keys: Vec<UndoneKey>) -> Result<Vec<u32>, S3Error> {
-    let route = cx.core.confirmed_route(bucket).await?;
+async fn commit(cx: OpContext<'_>, keys: Vec<UndoneKey>) -> Result<Vec<u32>, S3Error> {
+    let route = cx.route()?;
     let (author, entropy) = (author(cx, route.group), cx.core.random.u64());
     let command = UndoKeys { bucket: route.bucket, keys, author, entropy };
     match cx.core.metadata.propose(route.group, cx.allowed.attributed(command.into()), None).await {

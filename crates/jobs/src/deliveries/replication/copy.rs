@@ -204,8 +204,7 @@ impl Copier {
         let put = BucketConfiguration { bucket, operation, skips_validation: false };
         let allowed = authorize(sender, Operation::BucketConfiguration(put)).await?;
         allowed.may_pass_role(&self.job.rules.configuration.role)?;
-        let is_same = allowed.bucket()?.id == self.job.id.bucket;
-        if is_same { Ok(allowed) } else { Err(ErrorCode::NoSuchBucket.into()) }
+        allowed.for_incarnation(self.job.id.bucket)
     }
 
     async fn may(
@@ -242,8 +241,7 @@ impl Copier {
         sequence: &mut Sequence,
     ) -> Result<Option<Selected<'_>>, Fault> {
         let id = if let Work::Put(id) = work { Some(id) } else { None };
-        let answer = self.objects.attached(&self.job.id.name, key, id).await?;
-        let answer = answer.filter(|(bucket, _)| *bucket == self.job.id.bucket);
+        let answer = self.objects.attached(&allowed.bucket()?.bound, key, id).await?;
         let Some((entry, tags)) = answer.and_then(|(_, answer)| Some((answer.found?, answer.tags))) else {
             return Ok(None);
         };
@@ -292,7 +290,7 @@ impl Copier {
         allowed: &Allowed<'_>,
         Selected { entry, tags, rule }: &Selected<'_>,
     ) -> Result<(), Fault> {
-        let (bucket, version) = (&self.job.id.name, Some(entry.record.id.clone()));
+        let (bucket, version) = (&allowed.bucket()?.bound, Some(entry.record.id.clone()));
         let wanted = Wanted { bucket, key: &entry.key, version, detail: Detail::Manifest };
         let Found::Object(object) = allowed.find(wanted).await? else { return Ok(()) };
         let record = &object.record;

@@ -17,6 +17,7 @@ use esker_index::records::{Attachments, StripeRecord};
 use esker_objects::data::{CopyDigests, Source};
 use esker_objects::find_version::Wanted;
 use esker_objects::identities::NoIdentityKey;
+use esker_objects::route::BucketRef;
 use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_objects::{Components, Objects, Settings};
 use esker_rpc::{
@@ -114,7 +115,7 @@ impl Gateway {
             let (bucket, key) = names();
             let new = NewVersion {
                 bucket: &bucket,
-                route: objects.confirmed_route(&bucket).await?,
+                route: objects.fresh_route(&bucket).await?,
                 key: &key,
                 headers: &ObjectHeaders::default(),
                 condition: &condition,
@@ -131,7 +132,7 @@ impl Gateway {
     pub async fn get(&self) -> Result<Vec<u8>, S3Error> {
         let (bucket, key) = names();
         let detail = esker_index::query::Detail::Manifest;
-        let wanted = Wanted { bucket: &bucket, key: &key, version: None, detail };
+        let wanted = Wanted { bucket: &BucketRef::by_name(&bucket), key: &key, version: None, detail };
         let mut object = self.objects.find_unchecked(wanted).await?.for_read(&key)?;
         let whole = ByteRange::whole(object.record.size);
         let (mut reader, mut bytes) = (self.objects.read(&mut object, None, whole).await?, Vec::new());

@@ -49,7 +49,7 @@ async fn put_rules(session: &Session) -> Result<(), S3Error> {
     let setting =
         Replication::new(configuration, &root(objects).creator()?.encode(), None, sequence(session).await?)
             .encode();
-    let rules = ReplicationRules { setting, target, destinations: vec![bucket.clone()] };
+    let rules = ReplicationRules { setting, target, destinations: vec![(**bucket).clone()] };
     objects
         .command(bucket, |bucket| PutReplication { bucket, rules: Some(rules.clone()) }.into())
         .await
