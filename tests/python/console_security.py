@@ -1,6 +1,7 @@
 """Sessions, other origins, stored pages, policies, and the guards against deleting by mistake."""
 
 import json
+import socket
 import sys
 from urllib.parse import quote
 
@@ -110,6 +111,25 @@ def changes_need_a_post_a_token_and_a_session(root: Client) -> None:
     assert "default-src 'none'" in root.get("/ui/nothing").headers["content-security-policy"]
 
 
+def signing_out_ends_a_request_whose_body_is_still_arriving() -> None:
+    host, port = sys.argv[1].split(":")
+    for request in ("PUT /ui/upload?bucket=site&key=page.html", "POST /ui/?bucket=late"):
+        user = Client(ORIGIN)
+        user.sign_in()
+        body = f"token={user.token}"
+        with socket.create_connection((host, int(port)), timeout=60) as held, held.makefile("rb") as replies:
+            held.sendall(
+                f"{request} HTTP/1.1\r\nHost: {sys.argv[1]}\r\nOrigin: {ORIGIN}\r\nCookie: {user.cookie}\r\n"
+                f"X-Esker-Token: {user.token}\r\nExpect: 100-continue\r\nContent-Length: {len(body)}\r\n\r\n".encode()
+            )
+            assert replies.readline().startswith(b"HTTP/1.1 100") and not replies.readline().strip()
+            user.post("/ui/sign-out")
+            held.sendall(body.encode())
+            assert (status := replies.readline()).startswith(b"HTTP/1.1 403"), status
+        assert s3.get_object(Bucket="site", Key="page.html")["Body"].read() == SCRIPT.encode()
+    assert "late" not in [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
+
+
 def downloads_resume_within_one_version(root: Client) -> None:
     path = "/ui/download?bucket=site&key=page.html"
     headers = root.get(path).headers
@@ -162,6 +182,7 @@ with Browser(sys.argv[1]) as chromium:
 session = Client(ORIGIN)
 session.sign_in()
 changes_need_a_post_a_token_and_a_session(session)
+signing_out_ends_a_request_whose_body_is_still_arriving()
 downloads_resume_within_one_version(session)
 nothing_is_destroyed_by_mistake(session)
 signing_in_is_guarded()

@@ -18,13 +18,33 @@ pub(crate) struct Arrival<'a> {
     pub(crate) head: &'a Parts,
     /// The `x-amz-request-id` of its reply.
     pub(crate) id: u64,
+    /// When it arrived. Its signature must be valid then.
     pub(crate) at: Timestamp,
+    /// When it is decided. Its key must be valid then.
+    pub(crate) decided_at: Timestamp,
+    /// How long after its expiry a session that was valid on arrival still counts.
+    pub(crate) session_grace_millis: u32,
     pub(crate) peer: Peer,
     pub(crate) scheme: Scheme,
     pub(crate) knowledge: Knowledge,
 }
 
 impl<'a> Arrival<'a> {
+    /// The same request, to be decided now that its body has arrived.
+    pub(crate) fn after_body(self) -> Arrival<'a> {
+        Arrival { decided_at: self.core.now(), ..self }
+    }
+
+    /// The time at which a key with this session token, or without one, must not have expired.
+    pub(crate) fn key_time(self, token: Option<&str>) -> Timestamp {
+        match token {
+            None => self.decided_at,
+            Some(_) => self.at.max(Timestamp::from_millis(
+                self.decided_at.millis().saturating_sub(self.session_grace_millis.into()),
+            )),
+        }
+    }
+
     /// The head as the S3 protocol reads it.
     pub(crate) fn request_head(self) -> RequestHead<'a> {
         RequestHead::new(&self.head.method, &self.head.uri, &self.head.headers)
@@ -64,6 +84,7 @@ impl<'a> Arrival<'a> {
     /// Who sent it, once the signature is known to be right.
     pub(crate) fn sender(self, signed: Option<&Authenticated>) -> Sender<'a> {
         let mut sender = Sender::new(self.core, self.head, self.at, self.address(), self.scheme, signed);
+        sender.decided_at = self.decided_at;
         sender.knowledge = self.knowledge;
         sender.request_id = Some(self.id);
         sender

@@ -102,6 +102,11 @@ pub struct KeyHolder {
     pub identity_key: Arc<IdentityKey>,
 }
 
+/// An extension of local requests whose session can end while its key lasts, as by signing out. Each authentication asks it whether
+/// the session is still valid.
+#[derive(Clone)]
+pub struct SessionCheck(pub Arc<dyn Fn(&KeyHolder) -> bool + Send + Sync>);
+
 /// What an access key stands for.
 struct Known {
     secret: SecretKey,
@@ -158,9 +163,9 @@ impl Authenticator {
         arrival: Arrival<'_>,
         sent_at: Timestamp,
     ) -> Result<Option<Authenticated>, S3Error> {
-        let (head, now) = (&arrival.request_head(), arrival.at);
+        let head = &arrival.request_head();
         if let Some(actor) = arrival.actor() {
-            return self.accept(actor, now).map(Some);
+            return self.accept_local(arrival, actor).map(Some);
         }
         if self.signature_v2 == SignatureV2::Refused && SignedV2::is_claimed(head) {
             return Err(version_2_refused());
@@ -169,6 +174,7 @@ impl Authenticator {
             if self.signature_v2 == SignatureV2::Accepted
                 && let Some(request) = SignedV2::parse(head, &self.hosting, sent_at)?
             {
+                let now = arrival.key_time(request.session_token());
                 let Known { secret, caller, .. } =
                     self.known(request.access_key(), request.session_token(), now, turn)?;
                 let (auth_type, time) = (auth_type(request.place()), request.time().map(timestamp));
@@ -177,7 +183,7 @@ impl Authenticator {
                 return Ok(Some(Authenticated { caller, payload, signed, access_key }));
             }
             let signed = SignedRequest::parse(head, sent_at, arrival.core.settings.regions())?;
-            signed.map(|signed| self.verify(signed, now, turn)).transpose()
+            signed.map(|signed| self.verify(signed, arrival, turn)).transpose()
         })
     }
 
@@ -191,6 +197,21 @@ impl Authenticator {
         let others = (1..).map_while(|turn| self.secret_of_root(access_key, now, turn).ok().flatten());
         let secrets = std::iter::once(secret).chain(others).collect();
         Ok(KeyHolder { caller, secrets, expires, identity_key: self.identities.key()? })
+    }
+
+    /// Accepts a local request, unless the session that it belongs to has ended.
+    fn accept_local(&self, arrival: Arrival<'_>, actor: &Actor) -> Result<Authenticated, S3Error> {
+        let (access_key, token) = match &actor.identity {
+            Identity::AccessKey(key) => (key, None),
+            Identity::Temporary { access_key, token } => (access_key, Some(token.as_str())),
+            Identity::Caller { .. } => return self.accept(actor, arrival.decided_at),
+        };
+        if let Some(SessionCheck(is_valid)) = arrival.head.extensions.get()
+            && !is_valid(&self.key_holder(access_key, token, arrival.key_time(token))?)
+        {
+            return Err(S3Error::message(ErrorCode::AccessDenied, "Your session has ended. Sign in again."));
+        }
+        self.accept(actor, arrival.key_time(token))
     }
 
     /// Takes the process's word for who acts. Conditions see a request that was signed by header just now.
@@ -217,7 +238,7 @@ impl Authenticator {
         (1..pairs).find_map(|turn| attempt(turn).ok()).ok_or(refusal)
     }
 
-    /// Verifies the signature of a call of IAM, STS or SQS, which must be valid at `sent_at`. `None`: it has none.
+    /// Verifies the signature of a call of IAM, STS or SQS. `None`: it has none.
     ///
     /// # Errors
     /// As [`Authenticator::authenticate`].
@@ -225,15 +246,14 @@ impl Authenticator {
         &self,
         arrival: Arrival<'_>,
         body: &[u8],
-        sent_at: Timestamp,
     ) -> Result<Option<Authenticated>, S3Error> {
-        let (head, now) = (&arrival.request_head(), arrival.at);
+        let head = &arrival.request_head();
         if let Some(actor) = arrival.actor() {
-            return self.accept(actor, now).map(Some);
+            return self.accept_local(arrival, actor).map(Some);
         }
         self.with_each_secret(|turn| {
-            let signed = SignedRequest::parse_call(head, body, sent_at, arrival.core.settings.regions())?;
-            signed.map(|signed| self.verify(signed, now, turn)).transpose()
+            let signed = SignedRequest::parse_call(head, body, arrival.at, arrival.core.settings.regions())?;
+            signed.map(|signed| self.verify(signed, arrival, turn)).transpose()
         })
     }
 
@@ -247,8 +267,14 @@ impl Authenticator {
         self.known(&access_key, token, now, 0).map(drop)
     }
 
-    fn verify(&self, signed: SignedRequest, now: Timestamp, turn: usize) -> Result<Authenticated, S3Error> {
+    fn verify(
+        &self,
+        signed: SignedRequest,
+        arrival: Arrival<'_>,
+        turn: usize,
+    ) -> Result<Authenticated, S3Error> {
         let access_key = signed.access_key().to_owned();
+        let now = arrival.key_time(signed.session_token());
         let Known { secret, caller, .. } = self.known(&access_key, signed.session_token(), now, turn)?;
         let (key, cached) = self.signing_key(&access_key, &secret, signed.scope());
         let scope = signed.scope().clone();
@@ -274,7 +300,7 @@ impl Authenticator {
         arrival: Arrival<'_>,
         form: &Form,
     ) -> Result<Option<(Authenticated, Vec<u8>)>, S3Error> {
-        let (regions, now) = (arrival.core.settings.regions(), arrival.at);
+        let regions = arrival.core.settings.regions();
         self.with_each_secret(|turn| {
             let Some(signed) = SignedForm::parse(form, regions)? else { return Ok(None) };
             let version = match (signed.is_version_2(), self.signature_v2) {
@@ -283,6 +309,7 @@ impl Authenticator {
                 (false, _) => SignatureVersion::V4,
             };
             let access_key = signed.access_key().to_owned();
+            let now = arrival.key_time(signed.session_token());
             let Known { secret, caller, .. } = self.known(&access_key, signed.session_token(), now, turn)?;
             let time = signed.time().map(timestamp);
             let policy = signed.verify(&secret.0)?;

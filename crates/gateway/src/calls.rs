@@ -95,7 +95,7 @@ impl Doors<'_> {
     }
 
     fn authenticate(self, arrival: Arrival<'_>, body: &[u8]) -> Result<Option<Authenticated>, ApiError> {
-        let signed = self.authenticator.authenticate_call(arrival, body, arrival.at);
+        let signed = self.authenticator.authenticate_call(arrival.after_body(), body);
         signed.map_err(|error| refusal(&self.throttle.failed(arrival.address(), error)))
     }
 
@@ -181,7 +181,7 @@ impl Calls {
         let authenticate = || doors.authenticate(arrival, &body);
         let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
         let signed = authenticate()?;
-        let sender = arrival.sender(signed.as_ref());
+        let sender = arrival.after_body().sender(signed.as_ref());
         request_trace::signed_by(&sender.caller.principal);
         let call = parse_signed(&head, &body)?;
         if let Some(signed) = &signed {
@@ -224,9 +224,9 @@ impl Calls {
         let updated = core.identities.update(|directory| {
             // The caller may have lost a permission. It is looked up after the directory, so a later loss fails the commit.
             let signed = authenticate();
-            match signed
-                .and_then(|signed| decide(core, &arrival.sender(signed.as_ref()), directory, &call, id))
-            {
+            match signed.and_then(|signed| {
+                decide(core, &arrival.after_body().sender(signed.as_ref()), directory, &call, id)
+            }) {
                 Ok(Answer { document, changes, .. }) => (Ok(document), changes),
                 Err(error) => (Err(error), Vec::new()),
             }
@@ -254,7 +254,7 @@ impl Calls {
             self.providers.keys(&call.wanted_key(&directory)?, core.settings.private_issuer.as_ref()).await?;
         // The provider may have taken longer than a revocation may.
         let directory = identities.refreshed().await.map_err(|error| refusal(&error))?;
-        let answer = decide(core, &arrival.sender(None), &directory, &call.with_keys(keys), id)?;
+        let answer = decide(core, &arrival.after_body().sender(None), &directory, &call.with_keys(keys), id)?;
         // Only now, or strangers could fill the audit log.
         observer::audited(|notes| {
             notes.is_change = true;

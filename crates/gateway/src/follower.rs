@@ -92,6 +92,8 @@ impl Follower {
             head,
             id: *id,
             at: core.now(),
+            decided_at: core.now(),
+            session_grace_millis: 0,
             peer: *peer,
             scheme: *scheme,
             knowledge: Knowledge::Current,

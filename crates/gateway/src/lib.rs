@@ -36,7 +36,7 @@ mod starting;
 mod telemetry;
 mod throttle;
 
-pub use auth::{Credential, Credentials, KeyHolder, RootCredentials, SecretKey};
+pub use auth::{Credential, Credentials, KeyHolder, RootCredentials, SecretKey, SessionCheck};
 pub use esker_access::{InvalidIpRange, IpRange};
 pub use esker_iam::ConsoleSession;
 pub use esker_objects::authorize::{Actor, BucketRights, Identity, Rights, Scheme};

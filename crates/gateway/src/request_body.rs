@@ -9,6 +9,7 @@
 //! that comes first, hyper closes the connection, and the reply has to say so ([`Remainder`]): the next request would
 //! meet a connection that is being closed.
 
+use crate::settings::Limits;
 use bytes::Bytes;
 use esker_objects::data::Source;
 use esker_objects::observer::{self, Stage};
@@ -21,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// Most bytes of an unwanted body that are read, and the longest time for it.
 const DRAIN_BYTES_MAX: u64 = 8 << 20;
@@ -35,6 +36,8 @@ pub(crate) struct RequestBody {
     incoming: Option<BodySource>,
     /// How long no byte may come.
     idle: Duration,
+    /// When all of it must have arrived; none for an upload.
+    deadline: Option<Instant>,
     state: BodyState,
     remainder: Remainder,
     /// What an earlier reader got, and comes first.
@@ -76,7 +79,7 @@ enum BodyState {
 }
 
 impl RequestBody {
-    pub(crate) fn new(incoming: BodySource, headers: &HeaderMap, idle: Duration) -> RequestBody {
+    pub(crate) fn new(incoming: BodySource, headers: &HeaderMap, limits: &Limits) -> RequestBody {
         let mut expectations = headers.get_all(header::EXPECT).iter();
         let expects = expectations.any(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"));
         let state = match (incoming.is_end_stream(), expects) {
@@ -90,7 +93,8 @@ impl RequestBody {
             BodyState::Coming => Some(outlasts_drain(&incoming)),
         };
         let remainder = Remainder(spoils.map(|spoils| Arc::new(AtomicBool::new(spoils))));
-        RequestBody { incoming: Some(incoming), idle, state, remainder, replay: None, loan: None }
+        let (idle, deadline) = (limits.idle, Some(Instant::now() + limits.document));
+        RequestBody { incoming: Some(incoming), idle, deadline, state, remainder, replay: None, loan: None }
     }
 
     /// The body itself, for whoever reads it; what stays here has ended.
@@ -98,7 +102,15 @@ impl RequestBody {
         let state = std::mem::replace(&mut self.state, BodyState::Ended);
         let remainder = self.remainder.clone();
         let (incoming, replay) = (self.incoming.take(), self.replay.take());
-        RequestBody { incoming, idle: self.idle, state, remainder, replay, loan: None }
+        RequestBody {
+            incoming,
+            idle: self.idle,
+            deadline: self.deadline,
+            state,
+            remainder,
+            replay,
+            loan: None,
+        }
     }
 
     /// The same for a small body that may have to be read twice. Once the first is dropped, the receiver has it from the start.
@@ -106,6 +118,12 @@ impl RequestBody {
         let (mut lent, (owner, returned)) = (self.take(), oneshot::channel());
         lent.loan = Some(Loan { read: Vec::new(), owner });
         (lent, returned)
+    }
+
+    /// Lets the bytes of an object take any time, as long as they keep coming.
+    pub(crate) fn without_deadline(mut self) -> RequestBody {
+        self.deadline = None;
+        self
     }
 
     /// What is left of it, now and later.
@@ -116,7 +134,7 @@ impl RequestBody {
     /// The next bytes, never none of them; `None` at the end.
     ///
     /// # Errors
-    /// `RequestTimeout` if no byte came for the idle limit, `IncompleteBody` if the connection broke.
+    /// `RequestTimeout` if no byte came for the idle limit or the deadline has passed, `IncompleteBody` if the connection broke.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
         let next = match self.replay.take() {
             Some(replay) => Some(replay),
@@ -136,7 +154,9 @@ impl RequestBody {
                 return Ok(None);
             }
             self.state = BodyState::Coming;
-            match observer::timed(Stage::Receive, timeout(self.idle, incoming.frame())).await {
+            let idle_at = Instant::now() + self.idle;
+            let until = self.deadline.map_or(idle_at, |deadline| deadline.min(idle_at));
+            match observer::timed(Stage::Receive, timeout_at(until, incoming.frame())).await {
                 Ok(Some(Ok(frame))) => {
                     self.remainder.set(outlasts_drain(incoming));
                     match frame.into_data() {
@@ -159,7 +179,7 @@ impl RequestBody {
                 Err(_) => {
                     self.state = BodyState::Ended;
                     self.remainder.set(true);
-                    return Err(ErrorCode::RequestTimeout.into());
+                    return Err(if until < idle_at { overdue() } else { ErrorCode::RequestTimeout.into() });
                 }
             }
         }
@@ -186,6 +206,12 @@ impl Drop for RequestBody {
             tokio::spawn(timeout(DRAIN_TIME_MAX, drain(incoming)));
         }
     }
+}
+
+fn overdue() -> S3Error {
+    let message =
+        "The request's body took too long to arrive. Send it again, or split it into smaller requests.";
+    S3Error::message(ErrorCode::RequestTimeout, message)
 }
 
 /// Whether more may be left than is thrown away.

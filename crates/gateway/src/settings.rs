@@ -135,6 +135,8 @@ pub struct Limits {
     pub keep_alive: Duration,
     /// How long a body may give no byte, or a reply's reader take none.
     pub idle: Duration,
+    /// How long a whole body may take, unless it is an object or a part.
+    pub document: Duration,
     /// How long requests in flight may still run once shutdown began.
     pub drain: Duration,
     /// Largest header section in bytes, names and values.
@@ -205,6 +207,7 @@ impl Default for Limits {
             header_read: Duration::from_secs(30),
             keep_alive: Duration::from_secs(120),
             idle: Duration::from_secs(60),
+            document: Duration::from_secs(300),
             drain: Duration::from_secs(30),
             header_bytes_max: 64 << 10,
             headers_max: 128,

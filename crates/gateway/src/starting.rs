@@ -24,8 +24,7 @@ const DRAIN: Duration = Duration::from_secs(1);
 const RETRY_AFTER_SECONDS: u64 = 1;
 
 struct Starting {
-    /// How long no byte of a body may come.
-    idle: Duration,
+    limits: Limits,
     hosting: Hosting,
 }
 
@@ -39,7 +38,7 @@ pub async fn serve_starting(
     shutdown: CancellationToken,
 ) {
     let limits = Limits { drain: DRAIN, ..limits };
-    let starting = Arc::new(Starting { idle: limits.idle, hosting: Hosting { domains } });
+    let starting = Arc::new(Starting { limits: limits.clone(), hosting: Hosting { domains } });
     serve(listener, starting, &limits, Port::new(tls, &limits), shutdown).await;
 }
 
@@ -47,7 +46,7 @@ impl Handler for Starting {
     async fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> Reply {
         let (head, incoming) = request.into_parts();
         // Read to its end when it is dropped: many clients take no reply before that.
-        let _body = RequestBody::new(Either::Left(incoming), &head.headers, self.idle);
+        let _body = RequestBody::new(Either::Left(incoming), &head.headers, &self.limits);
         // Strangers ask, too, and are not told of other nodes.
         let error = match peer.wire {
             Wire::PlainToTls => S3Error::message(ErrorCode::InvalidRequest, Wire::REFUSAL),

@@ -8,9 +8,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use esker_access::Principal;
 use esker_env::Random;
-use esker_gateway::{ConsoleSession, Identity, KeyHolder, SecretKey};
+use esker_gateway::{ConsoleSession, Identity, KeyHolder, LocalClient, SecretKey, SessionCheck};
 use esker_types::Timestamp;
 use sha2::{Digest as _, Sha256};
+use std::sync::Arc;
 use subtle::ConstantTimeEq as _;
 
 const IDLE_SECONDS_MAX: u64 = 3600;
@@ -50,6 +51,7 @@ impl Cookie {
 }
 
 /// Somebody who is signed in.
+#[derive(Clone)]
 pub(crate) struct Session {
     pub(crate) key: Key,
     pub(crate) secret: SecretKey,
@@ -101,6 +103,14 @@ impl Session {
             began,
             used,
         })
+    }
+
+    /// Lets the gateway notice that the session was revoked while a form or an upload was arriving.
+    pub(crate) fn check(&self, gateway: &LocalClient) -> SessionCheck {
+        let (session, gateway) = (self.clone(), gateway.clone());
+        SessionCheck(Arc::new(move |holder: &KeyHolder| {
+            holder.secrets.contains(&session.secret) && !gateway.is_signed_out(&session.name())
+        }))
     }
 
     pub(crate) fn needs_renewal(&self, now: Timestamp) -> bool {

@@ -79,10 +79,12 @@ impl Transport for SessionTransport {
 impl Store {
     pub(crate) fn new(gateway: LocalClient, session: &Session, visitor: Visitor, head: &Parts) -> Store {
         let identity = session.key.identity();
+        let mut connection = head.extensions.clone();
+        connection.insert(session.check(&gateway));
         let transport = Arc::new(SessionTransport {
             gateway,
             actor: Actor { identity, address: visitor.address, scheme: visitor.scheme },
-            connection: head.extensions.clone(),
+            connection,
             user_agent: head.headers.get(USER_AGENT).cloned(),
         });
         Store { client: Client::over(transport.clone()).with_policy(POLICY), transport }

@@ -156,7 +156,7 @@ pub(super) fn check_public(
 ///
 /// # Errors
 /// Those of [`GivenAcl::of_headers`] and [`accepted`].
-pub(super) fn of_upload(
+pub(crate) fn of_upload(
     cx: OpContext<'_>,
     given: Option<&AclHeaders>,
 ) -> Result<(Option<String>, Option<Bytes>), S3Error> {

@@ -1,6 +1,6 @@
 //! CreateJob, DescribeJob, ListJobs, UpdateJobStatus, UpdateJobPriority and the tags of jobs. The crate `jobs` runs them.
 
-use super::{OpBody, OpContext};
+use super::OpContext;
 use crate::reply::{Reply, xml};
 use bytes::Bytes;
 use esker_access::Principal;
@@ -20,16 +20,15 @@ use esker_types::{FormatLevel, GroupId};
 /// Most unfinished jobs of an account. Concurrent requests may exceed it slightly, since the commit does not check it.
 const UNFINISHED_MAX: usize = 1_000;
 
-pub(super) async fn run(cx: OpContext<'_>, input: BatchJobs, body: Option<OpBody>) -> Result<Reply, S3Error> {
+pub(super) async fn run(cx: OpContext<'_>, input: BatchJobs, document: &[u8]) -> Result<Reply, S3Error> {
     let is_own = cx.allowed.account().is_some_and(|own| own.id.to_string() == input.account);
     let account = input.account.parse().ok().filter(|_| is_own);
     let account =
         account.ok_or(S3Error::message(ErrorCode::AccessDenied, "The account is not the sender's own"))?;
     cx.core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four)?;
     let id = |job: JobId| BatchId { account, number: job.0 };
-    let body = || body.ok_or(ErrorCode::InternalError);
     match input.call {
-        BatchCall::Create => create(cx, account, &body()?.document(cx).await?).await,
+        BatchCall::Create => create(cx, account, document).await,
         BatchCall::List { statuses, from, limit } => list(cx, id(from), &statuses, limit).await,
         BatchCall::Describe(job) => describe(cx, id(job)).await,
         BatchCall::Confirm(job, reason) => set_status(cx, id(job), BatchChange::Confirm(reason)).await,
@@ -51,7 +50,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: BatchJobs, body: Option<OpBody
             }))
         }
         BatchCall::PutTags(job) => {
-            let tags = job_tags(&body()?.document(cx).await?)?;
+            let tags = job_tags(document)?;
             change(cx, id(job), BatchChange::Tags(tags.tags().to_vec())).await?;
             Ok(result("PutJobTaggingResult", |_| {}))
         }

@@ -1,7 +1,7 @@
 //! ListBuckets, CreateBucket, HeadBucket, DeleteBucket, GetBucketLocation.
 
+use super::OpContext;
 use super::new_bucket::NewBucket;
-use super::{OpBody, OpContext};
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{CommandBody, Guard, PurgeBucket, SealBucket};
 use esker_index::outcome::{Done, Refusal, Step};
@@ -70,14 +70,11 @@ pub(super) async fn location(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Re
 pub(super) async fn create(
     cx: OpContext<'_>,
     input: &operation::CreateBucket,
-    body: OpBody,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
     let (name, region) = (&input.bucket, &cx.core.settings.region);
-    let (configuration, location) = {
-        let document = body.document(cx).await?;
-        let regions = cx.core.settings.regions();
-        (read::create_bucket_configuration(&document, regions), read::location_constraint(&document))
-    };
+    let configuration = read::create_bucket_configuration(document, cx.core.settings.regions());
+    let location = read::location_constraint(document);
     let tags = configuration.as_ref().map_or_else(|_| TagSet::default(), TagSet::clone);
     cx.allowed.may_create(name, &tags, location.as_deref())?;
     let refused = input.refused.clone().map_or(Ok(()), Err);

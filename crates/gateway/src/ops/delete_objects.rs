@@ -4,7 +4,7 @@
 use super::attach::{effective_bypass, governance};
 use super::delete_object::{Deletion, delete};
 use super::mfa_delete::{self, MfaCode};
-use super::{OpBody, OpContext, delete_versions};
+use super::{Document, OpContext, delete_versions};
 use crate::reply::{Reply, xml};
 use crate::request_trace;
 use esker_access::Action;
@@ -22,10 +22,13 @@ use std::collections::HashMap;
 /// Keys that are worked on at a time: enough to fill the group's pipeline from one request.
 const KEYS_IN_FLIGHT: usize = 64;
 
-pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObjects, body: OpBody) -> Result<Reply, S3Error> {
+pub(super) async fn run(
+    cx: OpContext<'_>,
+    input: &DeleteObjects,
+    document: Document,
+) -> Result<Reply, S3Error> {
     let DeleteObjects { bypass, mfa, .. } = input;
     let bucket = cx.bucket()?;
-    let document = body.document(cx).await?;
     let mut request = read::delete_objects(&document)?;
     let is_imported = cx.allowed.bucket()?.is_imported();
     if !is_imported {

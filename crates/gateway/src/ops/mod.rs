@@ -6,6 +6,7 @@
 mod acls;
 mod attach;
 mod batch_jobs;
+mod body;
 mod bucket;
 mod configuration;
 mod copy_object;
@@ -13,7 +14,6 @@ mod copy_source;
 mod delete_object;
 mod delete_objects;
 mod delete_versions;
-mod document;
 mod download;
 mod encryption;
 mod feed;
@@ -36,14 +36,15 @@ mod snapshots;
 mod undo;
 mod versioning;
 
+pub(crate) use acls::of_upload as acl_of_upload;
+pub(crate) use body::{Document, OpBody, Recheck, Rechecked, UploadBody};
 pub use post_object::FormPolicy;
-pub(crate) use post_object::{FormUpload, run as post_object};
+pub(crate) use post_object::{FormFile, run as post_object};
 pub(crate) use replication::refuse_replica;
 
 use crate::core::Core;
 use crate::follower::Admission;
 use crate::reply::Reply;
-use crate::request_body::RequestBody;
 use esker_access::CanonicalId;
 use esker_index::records::VersionRecord;
 use esker_objects::authorize::{Allowed, Scheme};
@@ -51,7 +52,6 @@ use esker_objects::bucket_access::BucketAccess;
 use esker_objects::find_version::{Found, Wanted};
 use esker_objects::route::{BucketRef, Route};
 use esker_objects::view::At;
-use esker_s3::body::BodyPlan;
 use esker_s3::request::Operation;
 use esker_s3::xml::results::Owner;
 use esker_s3::{ErrorCode, S3Error};
@@ -133,12 +133,6 @@ impl<'a> OpContext<'a> {
     }
 }
 
-/// A request's body, where the operation has one.
-pub(crate) struct OpBody {
-    pub(crate) body: RequestBody,
-    pub(crate) plan: BodyPlan,
-}
-
 /// Where a request was sent, which is the object's address whether its bucket is named by the host or the path.
 #[derive(Clone, Copy)]
 pub(crate) struct SentTo<'a> {
@@ -148,63 +142,67 @@ pub(crate) struct SentTo<'a> {
     pub(crate) path: &'a str,
 }
 
-/// Carries out an operation. `body` is there if the operation's facts name one; otherwise it is drained when it
-/// drops.
+/// Carries out an operation.
 pub(crate) async fn run(
     cx: OpContext<'_>,
     operation: Operation,
-    body: Option<OpBody>,
+    body: OpBody<'_>,
     sent_to: SentTo<'_>,
     admission: Admission<'_>,
 ) -> Result<Reply, S3Error> {
-    let body = || body.ok_or(S3Error::new(ErrorCode::InternalError));
+    let document = match body {
+        OpBody::Document(document) => document,
+        OpBody::Upload(body) => {
+            return match operation {
+                Operation::PutObject(input) => Box::pin(put_object::run(cx, input, body)).await,
+                Operation::UploadPart(input) => Box::pin(multipart::upload_part(cx, &input, body)).await,
+                _ => Err(ErrorCode::InternalError.into()),
+            };
+        }
+    };
     // What moves bodies is large, and in boxes of its own: a request is copied several times before it is worked on.
     match operation {
         Operation::ListBuckets(input) => Box::pin(bucket::list(cx, &input)).await,
-        Operation::CreateBucket(input) => Box::pin(bucket::create(cx, &input, body()?)).await,
+        Operation::CreateBucket(input) => Box::pin(bucket::create(cx, &input, &document)).await,
         Operation::HeadBucket(_) => bucket::head(cx, cx.bucket()?).await,
         Operation::DeleteBucket(input) => Box::pin(bucket::delete(cx, &input)).await,
         Operation::GetBucketLocation(_) => bucket::location(cx, cx.bucket()?).await,
         Operation::GetBucketVersioning(_) => versioning::get(cx, cx.bucket()?).await,
-        Operation::PutBucketVersioning(input) => Box::pin(versioning::put(cx, &input, body()?)).await,
+        Operation::PutBucketVersioning(input) => Box::pin(versioning::put(cx, &input, &document)).await,
         Operation::GetBucketAcl(_) => configuration::get_bucket_acl(cx),
-        Operation::PutBucketAcl(input) => Box::pin(configuration::put_bucket_acl(cx, input, body()?)).await,
+        Operation::PutBucketAcl(input) => Box::pin(configuration::put_bucket_acl(cx, input, &document)).await,
         Operation::PutBucketLifecycleConfiguration(input) => {
-            Box::pin(configuration::put_bucket_lifecycle(cx, input, body()?)).await
+            Box::pin(configuration::put_bucket_lifecycle(cx, input, &document)).await
         }
-        Operation::BucketConfiguration(input) => Box::pin(configuration::run(cx, &input, body().ok())).await,
-        Operation::ResourceTags(input) => {
-            Box::pin(configuration::resource_tags(cx, input, body().ok())).await
-        }
-        Operation::AccountBlock(input) => {
-            Box::pin(configuration::account_block(cx, &input, body().ok())).await
-        }
-        Operation::BatchJobs(input) => Box::pin(batch_jobs::run(cx, input, body().ok())).await,
+        Operation::BucketConfiguration(input) => Box::pin(configuration::run(cx, &input, &document)).await,
+        Operation::ResourceTags(input) => Box::pin(configuration::resource_tags(cx, input, &document)).await,
+        Operation::AccountBlock(input) => Box::pin(configuration::account_block(cx, &input, &document)).await,
+        Operation::BatchJobs(input) => Box::pin(batch_jobs::run(cx, input, &document)).await,
         Operation::ListObjects(input) => list_objects::v1(cx, &input).await,
         Operation::ListObjectsV2(input) => list_objects::v2(cx, &input).await,
         Operation::ListObjectVersions(input) => list_object_versions::run(cx, &input).await,
         Operation::ListMultipartUploads(input) => multipart::list_uploads(cx, &input).await,
-        Operation::DeleteObjects(input) => Box::pin(delete_objects::run(cx, &input, body()?)).await,
+        Operation::DeleteObjects(input) => Box::pin(delete_objects::run(cx, &input, document)).await,
         Operation::GetObject(input) => get_object::get(cx, &input.read).await,
         Operation::HeadObject(input) => get_object::head(cx, &input.read).await,
-        Operation::PutObject(input) => Box::pin(put_object::run(cx, input, body()?)).await,
-        // Its signature is in its body, so that the service answers it on its own.
-        Operation::PostObject(_) => Err(ErrorCode::InternalError.into()),
+        // These are uploads. A form's signature is in its body, so the service answers it on its own.
+        Operation::PutObject(_) | Operation::UploadPart(_) | Operation::PostObject(_) => {
+            Err(ErrorCode::InternalError.into())
+        }
         Operation::CopyObject(input) => Box::pin(copy_object::run(cx, input)).await,
         Operation::DeleteObject(input) => delete_object::run(cx, &input).await,
         Operation::ListObjectAnnotations(input) => object_annotations::list(cx, &input).await,
         Operation::GetObjectTagging(input) => object_tagging::get(cx, &input).await,
-        Operation::PutObjectTagging(input) => Box::pin(object_tagging::put(cx, &input, body()?)).await,
+        Operation::PutObjectTagging(input) => Box::pin(object_tagging::put(cx, &input, &document)).await,
         Operation::DeleteObjectTagging(input) => Box::pin(object_tagging::delete(cx, &input)).await,
-        Operation::ObjectLock(input) => Box::pin(object_lock::run(cx, &input, body().ok())).await,
+        Operation::ObjectLock(input) => Box::pin(object_lock::run(cx, &input, &document)).await,
         Operation::GetObjectAttributes(input) => object_attributes::get(cx, &input).await,
         Operation::GetObjectAcl(input) => configuration::get_object_acl(cx, &input).await,
-        Operation::PutObjectAcl(input) => Box::pin(configuration::put_object_acl(cx, input, body()?)).await,
+        Operation::PutObjectAcl(input) => Box::pin(configuration::put_object_acl(cx, input, &document)).await,
         Operation::CreateMultipartUpload(input) => multipart::create(cx, &input).await,
-        Operation::UploadPart(input) => Box::pin(multipart::upload_part(cx, &input, body()?)).await,
         Operation::UploadPartCopy(input) => Box::pin(multipart::upload_part_copy(cx, &input)).await,
         Operation::CompleteMultipartUpload(input) => {
-            Box::pin(multipart::complete(cx, &input, body()?, sent_to)).await
+            Box::pin(multipart::complete(cx, &input, document, sent_to)).await
         }
         Operation::AbortMultipartUpload(input) => multipart::abort(cx, &input).await,
         Operation::ListParts(input) => multipart::list_parts(cx, &input).await,

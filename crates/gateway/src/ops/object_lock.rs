@@ -1,8 +1,8 @@
 //! GetObjectRetention, PutObjectRetention, GetObjectLegalHold, PutObjectLegalHold.
 
+use super::OpContext;
 use super::attach::governance;
 use super::object_tagging::changed;
-use super::{OpBody, OpContext};
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{CommandBody, PutLegalHold, PutRetention, Target};
 use esker_index::query::Detail;
@@ -14,12 +14,7 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, FormatLevel, VersionLock};
 use hyper::http::StatusCode;
 
-pub(super) async fn run(
-    cx: OpContext<'_>,
-    input: &ObjectLock,
-    body: Option<OpBody>,
-) -> Result<Reply, S3Error> {
-    let body = || body.ok_or(S3Error::new(ErrorCode::InternalError));
+pub(super) async fn run(cx: OpContext<'_>, input: &ObjectLock, document: &[u8]) -> Result<Reply, S3Error> {
     match input.action {
         LockAction::GetRetention => {
             let retention =
@@ -31,7 +26,7 @@ pub(super) async fn run(
             Ok(xml(write::legal_hold(hold)))
         }
         LockAction::PutRetention(bypass) => {
-            let retention = read::retention(&body()?.document(cx).await?)?;
+            let retention = read::retention(document)?;
             if retention.is_some_and(|retention| retention.until <= cx.core.now()) {
                 let message = "The retain until date must be in the future!";
                 return Err(S3Error::message(ErrorCode::InvalidArgument, message));
@@ -46,7 +41,7 @@ pub(super) async fn run(
             .await
         }
         LockAction::PutLegalHold => {
-            let hold = read::legal_hold(&body()?.document(cx).await?)?;
+            let hold = read::legal_hold(document)?;
             let version = &input.version;
             may_give(cx, input, VersionLock { retention: None, legal_hold: Some(hold) }).await?;
             change(cx, input, |target| PutLegalHold { target, version: version.clone(), hold }.into()).await

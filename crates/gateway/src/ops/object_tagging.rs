@@ -1,6 +1,6 @@
 //! GetObjectTagging, PutObjectTagging, DeleteObjectTagging. They make no version, and leave its date and ETag alone.
 
-use super::{OpBody, OpContext};
+use super::OpContext;
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{PutTags, Target};
 use esker_index::outcome::Done;
@@ -30,10 +30,14 @@ pub(super) async fn get(cx: OpContext<'_>, input: &GetObjectTagging) -> Result<R
     Ok(xml(write::tagging(&tags)).with_version(object.shown_version))
 }
 
-pub(super) async fn put(cx: OpContext<'_>, input: &PutObjectTagging, body: OpBody) -> Result<Reply, S3Error> {
+pub(super) async fn put(
+    cx: OpContext<'_>,
+    input: &PutObjectTagging,
+    document: &[u8],
+) -> Result<Reply, S3Error> {
     let PutObjectTagging { key, version, .. } = input;
     let bucket = cx.bucket()?;
-    let tags = read::tagging(&body.document(cx).await?, Tagged::Object)?;
+    let tags = read::tagging(document, Tagged::Object)?;
     let given = Given { tags: tags.tags(), ..Given::default() };
     cx.allowed.may_give(given, Some((key, version.as_ref()))).await?;
     let version = replace(cx, bucket, key, version.as_ref(), &tags, "PUT").await?;

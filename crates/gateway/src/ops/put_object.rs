@@ -2,7 +2,7 @@
 
 use super::attach::{attachments, check_digest};
 use super::encryption::Shown;
-use super::{OpBody, OpContext};
+use super::{OpContext, Rechecked, UploadBody};
 use crate::reply::{Reply, ReplyExt as _, empty, unless_null};
 use esker_index::outcome::Written;
 use esker_objects::data::Source;
@@ -12,7 +12,7 @@ use esker_s3::body::{BodyPlan, BodyReader};
 use esker_s3::request::operation::PutObject;
 use hyper::http::{StatusCode, header};
 
-pub(super) async fn run(cx: OpContext<'_>, input: PutObject, body: OpBody) -> Result<Reply, S3Error> {
+pub(super) async fn run(cx: OpContext<'_>, input: PutObject, body: UploadBody<'_>) -> Result<Reply, S3Error> {
     let expiring = cx.expiring(&input.key);
     let (written, encryption) = write(cx, input, body.body, body.plan).await?;
     let reply = empty(StatusCode::OK)
@@ -26,7 +26,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: PutObject, body: OpBody) -> Re
 pub(super) async fn write(
     cx: OpContext<'_>,
     input: PutObject,
-    body: impl Source,
+    body: Rechecked<'_, impl Source>,
     plan: BodyPlan,
 ) -> Result<(Written, Shown), S3Error> {
     let PutObject { key, headers, tags, lock, acl, condition, encryption: asked, storage_class, .. } = input;

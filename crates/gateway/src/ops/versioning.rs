@@ -1,7 +1,7 @@
 //! GetBucketVersioning and PutBucketVersioning.
 
+use super::OpContext;
 use super::mfa_delete::{self, MfaCode};
-use super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, xml};
 use esker_index::command::PutVersioning;
 use esker_objects::route::BucketRef;
@@ -20,12 +20,11 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, 
 pub(super) async fn put(
     cx: OpContext<'_>,
     input: &PutBucketVersioning,
-    body: OpBody,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
     let PutBucketVersioning { mfa, .. } = input;
     let bucket = cx.bucket()?;
-    let document = body.document(cx).await?;
-    let (state, mfa_delete) = read::versioning_configuration(&document)?;
+    let (state, mfa_delete) = read::versioning_configuration(document)?;
     let (route, summary) = cx.core.bucket(bucket).await?;
     if summary.lock.is_some() && state != VersioningState::Enabled {
         // lock-lifecycle 2. Terraform looks for these words, and leaves such a bucket as it is.
@@ -38,7 +37,7 @@ pub(super) async fn put(
     let mfa_code = match [mfa_delete, summary.mfa_delete].contains(&Some(MfaDelete::Enabled)) {
         true => {
             cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
-            let purpose = [&b"versioning "[..], bucket.as_str().as_bytes(), b" ", &*document].concat();
+            let purpose = [&b"versioning "[..], bucket.as_str().as_bytes(), b" ", document].concat();
             mfa_delete::accept(cx, mfa.as_deref(), &purpose).await?
         }
         false => MfaCode::Unused,

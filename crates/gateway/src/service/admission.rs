@@ -1,9 +1,10 @@
 //! What the head of a request decides, and carrying it out.
 
+use super::recheck::{Basis, FirstDecision};
 use super::{Progress, S3Service};
 use crate::arrival::Arrival;
 use crate::follower::Admission;
-use crate::ops::{self, OpBody, OpContext, SentTo};
+use crate::ops::{self, Document, OpBody, OpContext, Rechecked, SentTo, UploadBody};
 use crate::reply::{Reply, ReplyBody, ReplyExt as _};
 use crate::request_body::RequestBody;
 use crate::request_trace;
@@ -24,8 +25,9 @@ use std::mem;
 /// A request whose head is in order, and which is allowed.
 pub(super) struct Understood<'a> {
     pub(super) allowed: Allowed<'a>,
-    request: S3Request,
-    plan: Option<BodyPlan>,
+    pub(super) request: S3Request,
+    pub(super) plan: Option<BodyPlan>,
+    pub(super) basis: Basis,
     /// Whether it takes the permission to list to learn that a key does not exist (access 16).
     pub(super) hides_absence: bool,
 }
@@ -91,6 +93,7 @@ impl S3Service {
         progress: &mut Progress,
     ) -> Result<Understood<'a>, S3Error> {
         self.check_size(arrival)?;
+        let basis = Basis::new(&self.core, progress);
         let head = arrival.request_head();
         let authenticate = || self.authenticator.authenticate(arrival);
         let signed = observer::stage_here(Stage::Auth, authenticate);
@@ -130,7 +133,7 @@ impl S3Service {
             }
             allowed => allowed?,
         };
-        Ok(Understood { allowed, request, plan, hides_absence: true })
+        Ok(Understood { allowed, request, plan, basis, hides_absence: true })
     }
 
     /// Whether a request finds out that a cached configuration is outdated before it changes or reveals anything: a read by the
@@ -166,13 +169,23 @@ impl S3Service {
     }
 
     /// Carries out what is allowed. `None`: it was decided by what is not the case any more, and nothing was done.
-    pub(super) async fn carry_out(
+    pub(super) async fn carry_out<'a>(
         &self,
-        arrival: Arrival<'_>,
-        understood: Understood<'_>,
+        arrival: Arrival<'a>,
+        mut understood: Understood<'a>,
         body: &mut RequestBody,
     ) -> Option<Result<Reply, S3Error>> {
-        let Understood { allowed, request, plan, hides_absence } = understood;
+        // A body comes only once, unless it is lent.
+        let (is_repeatable, mut returned) = (understood.plan.is_none(), None);
+        let document = match understood.take_document_plan() {
+            None => Document::default(),
+            Some(plan) => match Box::pin(understood.receive_document(self, arrival, body.take(), plan)).await
+            {
+                Ok(document) => document,
+                Err(error) => return Some(Err(error)),
+            },
+        };
+        let Understood { allowed, request, plan, basis, hides_absence } = understood;
         let at = match allowed.bucket().ok().zip(request.at) {
             None => None,
             // In a box, since every request would be larger for it.
@@ -182,15 +195,17 @@ impl S3Service {
             },
         };
         let cx = OpContext { core: &self.core, allowed: &allowed, at };
-        // A body comes only once, unless it is lent.
-        let (is_repeatable, mut returned) = (plan.is_none(), None);
-        let given = plan.map(|plan| match allowed.is_presumed() {
-            true => {
-                let (body, receiver) = body.lend();
-                returned = Some(receiver);
-                OpBody { body, plan }
-            }
-            false => OpBody { body: body.take(), plan },
+        let first = FirstDecision { service: self, arrival, form: None, allowed: &allowed, basis };
+        let given = plan.map_or(OpBody::Document(document), |plan| {
+            let body = match allowed.is_presumed() {
+                true => {
+                    let (body, receiver) = body.lend();
+                    returned = Some(receiver);
+                    body
+                }
+                false => body.take(),
+            };
+            OpBody::Upload(UploadBody { body: Rechecked::new(body.without_deadline(), &first), plan })
         });
         let head = arrival.request_head();
         let sent_to = SentTo { scheme: arrival.scheme, host: head.host, path: head.path };

@@ -1,18 +1,17 @@
 //! Uploads by HTML forms, whose signature is in their bodies.
 
-use super::admission::depends_on_identities;
+use super::admission::{Understood, depends_on_identities};
+use super::recheck::{Basis, FirstDecision};
 use super::{Progress, S3Service};
 use crate::arrival::Arrival;
-use crate::ops::{self, FormUpload, OpContext, SentTo};
+use crate::ops::{self, FormFile, FormPolicy, OpContext, Rechecked, SentTo};
 use crate::reply::Reply;
 use crate::request_body::RequestBody;
 use crate::request_trace;
-use esker_objects::authorize::Allowed;
-use esker_s3::form::Delimiter;
+use esker_s3::form::{Delimiter, Form};
 use esker_s3::request::operation::PutObject;
 use esker_s3::request::{Caller, Operation, Request as S3Request, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::BucketName;
 use hyper::http::Method;
 
 impl S3Service {
@@ -32,36 +31,46 @@ impl S3Service {
     ) -> Result<Reply, S3Error> {
         self.check_size(arrival)?;
         let head = arrival.request_head();
-        let request = S3Request::parse(&head, &self.hosting, Caller::Anonymous)?;
-        let bucket = request.operation.facts().bucket.cloned().ok_or(ErrorCode::InternalError)?;
-        let mut upload = FormUpload::receive(head.headers, body.take()).await?;
-
-        let known = self.core.identities.latest().version();
-        let mut admitted = self.admit_form(arrival, &request, &bucket, &mut upload, progress).await;
-        if let Err(error) = &admitted
-            && depends_on_identities(error)
-            && upload.is_signed()
-            && self.core.identities.has_changed_since(known).await
-        {
-            admitted = self.admit_form(arrival, &request, &bucket, &mut upload, progress).await;
+        let (form, mut file) = FormFile::receive(head.headers, body.take()).await?;
+        let (Understood { allowed, basis, .. }, policy) =
+            self.understand_form(arrival, &form, progress).await?;
+        if let Some(policy) = policy {
+            file.limit(policy);
         }
-        let allowed = admitted?;
-        allowed.check_writable()?;
+        let first = FirstDecision { service: self, arrival, form: Some(&form), allowed: &allowed, basis };
         let cx = OpContext { core: &self.core, allowed: &allowed, at: None };
         let sent_to = SentTo { scheme: arrival.scheme, host: head.host, path: head.path };
-        ops::post_object(cx, bucket, upload, sent_to).await
+        ops::post_object(cx, allowed.bucket()?.name.clone(), &form, Rechecked::new(file, &first), sent_to)
+            .await
     }
 
-    /// Decides by the fields.
+    /// As [`S3Service::understand`], by the fields. Also returns the policy of a signed form.
+    pub(super) async fn understand_form<'a>(
+        &self,
+        arrival: Arrival<'a>,
+        form: &Form,
+        progress: &mut Progress,
+    ) -> Result<(Understood<'a>, Option<FormPolicy>), S3Error> {
+        let known = self.core.identities.latest().version();
+        let admitted = self.admit_form(arrival, form, progress).await;
+        if admitted.as_ref().is_err_and(depends_on_identities)
+            && ["x-amz-signature", "signature"].iter().any(|name| form.get(name).is_some())
+            && self.core.identities.has_changed_since(known).await
+        {
+            return self.admit_form(arrival, form, progress).await;
+        }
+        admitted
+    }
+
     async fn admit_form<'a>(
         &self,
         arrival: Arrival<'a>,
-        request: &S3Request,
-        bucket: &BucketName,
-        upload: &mut FormUpload,
+        form: &Form,
         progress: &mut Progress,
-    ) -> Result<Allowed<'a>, S3Error> {
-        let signed = self.authenticator.authenticate_form(arrival, &upload.form);
+    ) -> Result<(Understood<'a>, Option<FormPolicy>), S3Error> {
+        let basis = Basis::new(&self.core, progress);
+        let request = S3Request::parse(&arrival.request_head(), &self.hosting, Caller::Anonymous)?;
+        let signed = self.authenticator.authenticate_form(arrival, form);
         let signed = signed.map_err(|error| self.throttle.failed(arrival.address(), error))?;
         let (signed, policy) = signed.unzip();
         let sender = arrival.sender(signed.as_ref());
@@ -70,14 +79,20 @@ impl S3Service {
         let facts = request.operation.facts();
         progress.operation = facts.name;
         request_trace::understood(facts.name, facts.bucket);
-        if let Some(policy) = policy {
-            upload.limit(&policy, bucket, arrival.at)?;
+        let bucket = facts.bucket.ok_or(ErrorCode::InternalError)?;
+        let policy = policy.as_deref().map(FormPolicy::parse).transpose()?;
+        if let Some(policy) = &policy {
+            // object-api 25: the cause is named, and not the condition that fails for it.
+            form.needed("key")?;
+            policy.check(bucket, form, arrival.at)?;
         }
         // It needs what a PUT of the same object needs.
-        let put = Operation::PutObject(PutObject::of_form(bucket.clone(), &upload.form)?);
-        let request = S3Request { operation: put, ..request.clone() };
-        let headers = upload.form.headers()?;
+        let put = Operation::PutObject(PutObject::of_form(bucket.clone(), form)?);
+        let request = S3Request { operation: put, ..request };
+        let headers = form.headers()?;
         arrival.refuse_key_in_clear(&headers)?;
-        sender.authorize(&request, &headers).await.map(Allowed::by_form)
+        let allowed = sender.authorize(&request, &headers).await?.by_form();
+        allowed.check_writable()?;
+        Ok((Understood { allowed, request, plan: None, basis, hides_absence: true }, policy))
     }
 }

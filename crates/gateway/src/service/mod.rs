@@ -5,6 +5,7 @@ mod form;
 mod local;
 mod minio;
 mod operate;
+mod recheck;
 mod sign_in;
 mod website;
 
@@ -46,6 +47,7 @@ use operate::JobApiPart;
 use sign_in::SignIns;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tracing::Instrument as _;
 
 /// What a request is called that was not understood.
@@ -71,6 +73,14 @@ struct Progress {
     operation: &'static str,
     /// Whether the limit of its access key has counted it.
     is_counted: bool,
+    /// When it arrived, by the monotonic clock.
+    began: Duration,
+}
+
+impl Progress {
+    fn new(began: Duration) -> Progress {
+        Progress { operation: UNKNOWN, is_counted: false, began }
+    }
 }
 
 impl Handler for S3Service {
@@ -134,15 +144,17 @@ impl S3Service {
         let began = self.core.clock.monotonic();
         let in_flight = self.requests.begin();
         let (head, incoming) = request.into_parts();
-        let mut body = RequestBody::new(incoming, &head.headers, self.core.settings.limits.idle);
+        let mut body = RequestBody::new(incoming, &head.headers, &self.core.settings.limits);
         let remainder = body.remainder();
-        let mut progress = Progress { operation: UNKNOWN, is_counted: false };
+        let mut progress = Progress::new(began);
         let scheme = client_scheme(&head.headers, peer, &self.core.settings.trusted_proxies);
         let arrival = Arrival {
             core: &self.core,
             head: &head,
             id,
             at: arrived_at,
+            decided_at: arrived_at,
+            session_grace_millis: 0,
             peer,
             scheme,
             knowledge: Knowledge::Current,
@@ -316,7 +328,7 @@ enum Destination {
     S3,
 }
 
-fn log(head: &Parts, operation: &'static str, status: StatusCode, took: std::time::Duration) {
+fn log(head: &Parts, operation: &'static str, status: StatusCode, took: Duration) {
     let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
     tracing::debug!(operation, path = head.uri.path(), status = status.as_u16(), micros, "answered");
 }

@@ -3,16 +3,17 @@
 use super::{Progress, S3Service};
 use crate::arrival::Arrival;
 use crate::operator::OperatorAction;
+use crate::ops::Document;
 use crate::reply::{Reply, ReplyBody, binary, json, pieces_of};
 use crate::request_body::RequestBody;
 use crate::request_trace;
 use esker_access::Principal;
-use esker_objects::authorize::{Authenticated, Scheme};
+use esker_objects::authorize::{Authenticated, Scheme, Sender};
 use esker_objects::mirror::exchange::{self, Call};
 use esker_objects::mirror::{Served, Visitor};
 use esker_objects::observer;
 use esker_s3::auth::Payload;
-use esker_s3::body::{BodyKind, BodyPlan, BodyReader};
+use esker_s3::body::{BodyKind, BodyPlan};
 use esker_s3::request::query::Query;
 use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
@@ -86,8 +87,10 @@ impl S3Service {
         request_trace::understood(progress.operation, None);
         observer::audited(|notes| notes.is_change = is_change);
         let api = self.core.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
-        let sender = arrival.sender(Some(&signed));
-        let body = if is_change { self.signed_body(arrival, &signed, body).await? } else { Vec::new() };
+        let (sender, body) = match is_change {
+            true => self.signed_body(arrival, signed, body, progress).await?,
+            false => (arrival.sender(Some(&signed)), Document::default()),
+        };
         let (method, query) = (&arrival.head.method, arrival.request_head().query);
         let reply = match part {
             JobApiPart::Jobs => api.answer(&sender, method, query, &body).await?,
@@ -106,13 +109,13 @@ impl S3Service {
     ) -> Result<Reply, S3Error> {
         let signed = self.signer(arrival, progress).await?;
         progress.operation = "MirrorBucket";
-        let call: Call = exchange::decode(self.signed_body(arrival, &signed, body).await?.into())?;
+        let (sender, document) = self.signed_body(arrival, signed, body, progress).await?;
+        let call: Call = exchange::decode(document.to_vec().into())?;
         request_trace::understood(
             progress.operation,
             if let Call::Of(bucket, ..) = &call { Some(bucket) } else { None },
         );
         observer::audited(|notes| notes.is_change = call.is_change());
-        let sender = arrival.sender(Some(&signed));
         let may_mirror = |bucket: &BucketName| sender.may_mirror(bucket);
         let visitor = Visitor { may_mirror: &may_mirror, is_secure: arrival.scheme == Scheme::Https };
         let body = match self.core.serve_mirror(call, visitor).await? {
@@ -123,23 +126,23 @@ impl S3Service {
     }
 
     /// Reads a small document. It must be signed, or whoever sees the request could replay it with another.
-    async fn signed_body(
+    /// Returns it with the sender as of its end, since `signed` may be outdated by then.
+    async fn signed_body<'a>(
         &self,
-        arrival: Arrival<'_>,
-        signed: &Authenticated,
+        arrival: Arrival<'a>,
+        signed: Authenticated,
         body: &mut RequestBody,
-    ) -> Result<Vec<u8>, S3Error> {
+        progress: &mut Progress,
+    ) -> Result<(Sender<'a>, Document), S3Error> {
         let plan = BodyPlan::parse(&arrival.request_head(), signed.payload.clone(), BodyKind::Document)?;
-        let (mut pipeline, mut bytes) = (self.core.pipeline(body.take(), BodyReader::new(plan)), Vec::new());
-        while let Some(piece) = pipeline.next().await? {
-            bytes.extend_from_slice(&piece);
-        }
-        pipeline.summary()?;
-        if !bytes.is_empty() && !matches!(signed.payload, Payload::Sha256(_)) {
+        let document = Document::receive(&self.core, body.take(), plan).await?;
+        if !document.is_empty() && !matches!(signed.payload, Payload::Sha256(_)) {
             let message = "The body must be signed: put its SHA-256 in x-amz-content-sha256.";
             return Err(S3Error::message(ErrorCode::InvalidRequest, message));
         }
-        Ok(bytes)
+        let arrival = arrival.after_body();
+        let signed = self.signer(arrival, progress).await?;
+        Ok((arrival.sender(Some(&signed)), document))
     }
 
     /// Who signed a request. Nobody may be anonymous here.

@@ -82,7 +82,7 @@ async fn document(
             Action::CreateQueue | Action::DeleteQueue | Action::PurgeQueue | Action::SetQueueAttributes
         );
     });
-    let cx = CallContext { doors, arrival, body, signed, action, queue };
+    let cx = CallContext { doors, arrival: arrival.after_body(), body, signed, action, queue };
     cx.authorize().await?;
     core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
     match call {
@@ -127,8 +127,8 @@ impl CallContext<'_> {
     async fn authorize_again(&self) -> Result<(), S3Error> {
         let core = self.arrival.core;
         core.identities.refreshed().await?;
-        let arrival = Arrival { at: core.now(), ..self.arrival };
-        let signed = self.doors.authenticator.authenticate_call(arrival, &self.body, self.arrival.at)?;
+        let arrival = self.arrival.after_body();
+        let signed = self.doors.authenticator.authenticate_call(arrival, &self.body)?;
         let signed = signed.ok_or(ErrorCode::AccessDenied)?;
         arrival.sender(Some(&signed)).may_use_target(self.action, self.queue.account, &self.queue.name)
     }

@@ -1,7 +1,7 @@
 //! Uploads by HTML forms, as browsers send them (object-api 24–28).
 
 use crate::bytes;
-use crate::support::client::REGION;
+use crate::support::client::{REGION, RequestBuilder};
 use crate::support::{Keys, Reply, World, people};
 use esker_s3::auth::{CredentialScope, SigningKey};
 
@@ -30,6 +30,10 @@ impl Form<'_> {
     }
 
     pub async fn send_signed(self, world: &World, keys: &Keys) -> Reply {
+        self.signed(world, keys).send_anonymously().await
+    }
+
+    pub fn signed(self, world: &World, keys: &Keys) -> RequestBuilder {
         let scope = CredentialScope::new("20260102", REGION);
         let credential = format!("{}/{scope}", keys.access_key);
         let conditions = format!(
@@ -55,7 +59,7 @@ impl Form<'_> {
                     Content-Type: text/html\r\n\r\n";
         let body = [fields.as_bytes(), file.as_bytes(), &self.file, b"\r\n--line--\r\n"].concat();
         let request = world.request("POST", "/bucket").body(body);
-        request.header("content-type", "multipart/form-data; boundary=line").send_anonymously().await
+        request.header("content-type", "multipart/form-data; boundary=line")
     }
 }
 

@@ -20,6 +20,7 @@ mod feed;
 mod forms;
 mod groups;
 mod headers;
+mod held_bodies;
 mod import_jobs;
 mod imported;
 mod jobs;

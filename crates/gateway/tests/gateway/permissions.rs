@@ -247,6 +247,29 @@ impl Ask {
     }
 }
 
+/// A request for each operation.
+fn every_operation(upload: &str) -> Vec<Ask> {
+    let mut asks: Vec<Ask> = REQUESTS.iter().map(|(text, _)| Ask::new(text, upload)).collect();
+    for (ask, (text, _)) in asks.iter().zip(REQUESTS) {
+        assert_eq!(request_of(&ask.operation), *text, "the request is another operation's");
+    }
+    for operation in Op::ALL {
+        let verb =
+            ["Get", "List", "Put", "Delete"].into_iter().find(|verb| operation.name().starts_with(verb));
+        let method = verb.unwrap().to_uppercase().replace("LIST", "GET");
+        let ask = Ask::new(&format!("{method} /bucket?{}", subresource(*operation)), upload);
+        assert_eq!(ask.operation.name(), operation.name());
+        asks.push(ask);
+    }
+    asks
+}
+
+/// The names of all operations that have a body.
+pub fn operations_with_body(upload: &str) -> Vec<&'static str> {
+    let asks = every_operation(upload);
+    asks.iter().map(|ask| ask.operation.facts()).filter(|it| it.body.is_some()).map(|it| it.name).collect()
+}
+
 /// A bucket with an object, and two users who may do nothing.
 pub struct Scene {
     pub world: World,
@@ -297,18 +320,7 @@ impl Scene {
 async fn every_operation_of_s3_needs_a_permission() {
     let scene = Scene::new().await;
     let [of_root, own, of_denied] = &scene.uploads;
-    let mut asks: Vec<Ask> = REQUESTS.iter().map(|(text, _)| Ask::new(text, of_root)).collect();
-    for (ask, (text, _)) in asks.iter().zip(REQUESTS) {
-        assert_eq!(request_of(&ask.operation), *text, "the request is another operation's");
-    }
-    for operation in Op::ALL {
-        let verb =
-            ["Get", "List", "Put", "Delete"].into_iter().find(|verb| operation.name().starts_with(verb));
-        let method = verb.unwrap().to_uppercase().replace("LIST", "GET");
-        let ask = Ask::new(&format!("{method} /bucket?{}", subresource(*operation)), of_root);
-        assert_eq!(ask.operation.name(), operation.name());
-        asks.push(ask);
-    }
+    let asks = every_operation(of_root);
 
     let before = scene.stored();
     for (who, keys) in scene.callers() {

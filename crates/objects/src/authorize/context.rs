@@ -54,7 +54,7 @@ impl Sender<'_> {
             principal: &self.caller.principal,
             resource_account,
             region: &self.objects.settings.region,
-            time: self.arrived_at,
+            time: self.decided_at,
             source_ip: self.source_ip,
             is_secure: self.is_secure,
             tls_version: self.head.extensions.get::<TlsVersion>().map(|version| version.0),

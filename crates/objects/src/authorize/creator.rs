@@ -194,6 +194,7 @@ impl Delegate<'_> {
             caller: Arc::clone(&self.caller),
             head: &self.head,
             arrived_at: now,
+            decided_at: now,
             source_ip: creator.source_ip,
             is_secure: creator.is_secure,
             signature: Some(signature),

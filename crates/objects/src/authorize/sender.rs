@@ -27,6 +27,8 @@ pub struct Sender<'a> {
     pub caller: Arc<Caller>,
     pub(super) head: &'a Parts,
     pub(super) arrived_at: Timestamp,
+    /// The value of `aws:CurrentTime`. It is later than the arrival if the request is decided again after its body.
+    pub decided_at: Timestamp,
     pub(super) source_ip: IpAddr,
     pub(super) is_secure: bool,
     /// None: nobody signed.
@@ -58,6 +60,7 @@ impl<'a> Sender<'a> {
             caller: signed.map_or_else(anonymous, |signed| Arc::clone(&signed.caller)),
             head,
             arrived_at,
+            decided_at: arrived_at,
             source_ip,
             is_secure: scheme == Scheme::Https,
             signature: signed.map(|signed| signed.signed),

@@ -1,6 +1,6 @@
 //! The public access block, and the ownership controls. Every bucket has both until somebody deletes them.
 
-use super::{OpBody, OpContext, absent};
+use super::{OpContext, absent};
 use crate::reply::{Reply, empty, xml};
 use esker_access::{Acl, ObjectOwnership, PublicAccessBlock};
 use esker_objects::bucket_settings::{Revocable, Revoke};
@@ -31,15 +31,19 @@ pub(super) fn shown_block(block: PublicAccessBlock) -> Reply {
     xml(document.to_xml())
 }
 
-pub(super) async fn put_block(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
-    let block = block_of(cx, body).await?;
+pub(super) async fn put_block(
+    cx: OpContext<'_>,
+    bucket: &BucketRef,
+    document: &[u8],
+) -> Result<Reply, S3Error> {
+    let block = block_of(document)?;
     cx.core.set_bucket_setting(bucket, Some(&Revocable::Set(block))).await?;
     Ok(empty(StatusCode::OK))
 }
 
 /// The block that a body describes.
-pub(super) async fn block_of(cx: OpContext<'_>, body: OpBody) -> Result<PublicAccessBlock, S3Error> {
-    let document = read::public_access_block(&body.document(cx).await?)?;
+pub(super) fn block_of(document: &[u8]) -> Result<PublicAccessBlock, S3Error> {
+    let document = read::public_access_block(document)?;
     Ok(PublicAccessBlock {
         block_public_acls: document.block_public_acls,
         ignore_public_acls: document.ignore_public_acls,
@@ -60,9 +64,9 @@ pub(super) async fn get_ownership(cx: OpContext<'_>, bucket: &BucketRef) -> Resu
 pub(super) async fn put_ownership(
     cx: OpContext<'_>,
     bucket: &BucketRef,
-    body: OpBody,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
-    let name = read::ownership_controls(&body.document(cx).await?)?;
+    let name = read::ownership_controls(document)?;
     let ownership = ObjectOwnership::parse(&name).ok_or_else(|| {
         let message = "<ObjectOwnership> must be BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter.";
         S3Error::message(ErrorCode::MalformedXml, message)

@@ -1,6 +1,6 @@
 //! The public access block of a whole account, by the S3 Control API. Each of its buckets obeys it and its own (access 44).
 
-use super::super::{OpBody, OpContext};
+use super::super::OpContext;
 use super::access::{block_of, shown_block};
 use crate::reply::{Reply, empty};
 use esker_objects::refusal::account_removed;
@@ -11,7 +11,7 @@ use hyper::http::StatusCode;
 pub(in crate::ops) async fn run(
     cx: OpContext<'_>,
     input: &AccountBlock,
-    body: Option<OpBody>,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
     let account = cx.allowed.account().ok_or(ErrorCode::AccessDenied)?.id;
     if account.to_string() != input.account {
@@ -25,7 +25,7 @@ pub(in crate::ops) async fn run(
             let block = cx.core.identities.current()?.public_access(account);
             return block.map(shown_block).ok_or(ErrorCode::NoSuchPublicAccessBlock.into());
         }
-        BlockAction::Put => Some(block_of(cx, body.ok_or(ErrorCode::InternalError)?).await?),
+        BlockAction::Put => Some(block_of(document)?),
         BlockAction::Delete => None,
     };
     let updated = cx.core.identities.update(|directory| {

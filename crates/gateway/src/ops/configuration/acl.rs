@@ -1,9 +1,9 @@
 //! GetBucketAcl, PutBucketAcl, GetObjectAcl, PutObjectAcl. Where access control lists don't count, each shows what is the case:
 //! the bucket's owner may do everything, and nobody else anything (access 35).
 
+use super::super::OpContext;
 use super::super::acls::{GivenAcl, accepted};
 use super::super::object_tagging::changed;
-use super::super::{OpBody, OpContext};
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_access::{Acl, CannedAcl, CanonicalId, Grant, Grantee};
 use esker_index::command::{PutAcl, Target};
@@ -28,9 +28,9 @@ pub(in crate::ops) fn get_bucket(cx: OpContext<'_>) -> Result<Reply, S3Error> {
 pub(in crate::ops) async fn put_bucket(
     cx: OpContext<'_>,
     input: PutBucketAcl,
-    body: OpBody,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
-    let given = given(cx, input.acl, body).await?;
+    let given = given(cx, input.acl, document)?;
     let bucket = cx.allowed.bucket()?;
     let owner = &bucket.account.canonical;
     if let Some(acl) = accepted(cx, bucket, &given, given.for_bucket(owner))? {
@@ -65,13 +65,13 @@ pub(in crate::ops) async fn get_object(cx: OpContext<'_>, input: &GetObjectAcl) 
 pub(in crate::ops) async fn put_object(
     cx: OpContext<'_>,
     input: PutObjectAcl,
-    body: OpBody,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
     let PutObjectAcl { key, version, acl, .. } = input;
     let name = cx.bucket()?;
     let wanted = Wanted { bucket: name, key: &key, version: version.clone(), detail: Detail::Record };
     let object = cx.find(wanted).await?.for_put_acl(&key)?;
-    let given = given(cx, acl, body).await?;
+    let given = given(cx, acl, document)?;
     let bucket = cx.allowed.bucket()?;
     let own = &bucket.account.canonical;
     let owner = owner_of(&object, own)?;
@@ -102,12 +102,11 @@ fn unreadable() -> S3Error {
 }
 
 /// The list that a request brings (access 37).
-async fn given(cx: OpContext<'_>, headers: Option<AclHeaders>, body: OpBody) -> Result<GivenAcl, S3Error> {
-    let document = body.document(cx).await?;
+fn given(cx: OpContext<'_>, headers: Option<AclHeaders>, document: &[u8]) -> Result<GivenAcl, S3Error> {
     let message = "An access control list is either in x-amz-acl, or in x-amz-grant-…, or in the body";
     match (headers, document.trim_ascii().is_empty()) {
         (Some(headers), true) => GivenAcl::of_headers(cx, &headers),
-        (None, false) => GivenAcl::of_grants(cx, &access_control_policy(&document)?),
+        (None, false) => GivenAcl::of_grants(cx, &access_control_policy(document)?),
         (Some(_), false) => Err(S3Error::message(ErrorCode::InvalidRequest, message)),
         (None, true) => Err(S3Error::message(ErrorCode::MissingSecurityHeader, message)
             .with_extra("MissingHeaderName", "x-amz-acl")),

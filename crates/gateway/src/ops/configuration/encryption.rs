@@ -1,6 +1,6 @@
 //! GetBucketEncryption and PutBucketEncryption.
 
-use super::{OpBody, OpContext, absent};
+use super::{OpContext, absent};
 use crate::reply::{Reply, empty, xml};
 use esker_objects::route::BucketRef;
 use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
@@ -22,8 +22,8 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, 
     }
 }
 
-pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
-    let encryption = read::bucket_encryption(&body.document(cx).await?)?;
+pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketRef, document: &[u8]) -> Result<Reply, S3Error> {
+    let encryption = read::bucket_encryption(document)?;
     // A default that no write could follow is refused now.
     match &encryption.default {
         None => {}

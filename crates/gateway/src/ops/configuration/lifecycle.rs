@@ -1,6 +1,6 @@
 //! GetBucketLifecycleConfiguration, PutBucketLifecycleConfiguration (lock-lifecycle 17, 19, 27).
 
-use super::super::{OpBody, OpContext};
+use super::super::OpContext;
 use super::absent;
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use crate::settings::Transitions;
@@ -22,11 +22,11 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, 
 pub(in crate::ops) async fn put(
     cx: OpContext<'_>,
     input: PutBucketLifecycleConfiguration,
-    body: OpBody,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
     let PutBucketLifecycleConfiguration { transition_minimum, .. } = input;
     let bucket = cx.bucket()?;
-    let rules = lifecycle_rules(&body.document(cx).await?)?;
+    let rules = lifecycle_rules(document)?;
     let configuration = LifecycleConfiguration { rules, transition_minimum };
     if configuration.has_transitions() && cx.core.settings.transitions == Transitions::Refused {
         let message = "Storage classes are only labels here, and no rule changes them. Remove the transitions, or set \

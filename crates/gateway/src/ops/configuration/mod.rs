@@ -18,7 +18,7 @@ pub(super) use account::run as account_block;
 pub(super) use lifecycle::put as put_bucket_lifecycle;
 pub(super) use resource_tags::run as resource_tags;
 
-use super::{OpBody, OpContext};
+use super::OpContext;
 use crate::reply::{Reply, empty, xml};
 use esker_index::command::PutBucketLock;
 use esker_objects::bucket_settings::BucketSetting;
@@ -39,20 +39,19 @@ use hyper::http::StatusCode;
 pub(super) async fn run(
     cx: OpContext<'_>,
     input: &BucketConfiguration,
-    body: Option<OpBody>,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
     let BucketConfiguration { operation, skips_validation, .. } = input;
     let bucket = cx.bucket()?;
-    let body = || body.ok_or(S3Error::new(ErrorCode::InternalError));
     match operation {
         Op::GetBucketPolicy => policy::get(cx, bucket).await,
-        Op::PutBucketPolicy => policy::put(cx, bucket, body()?).await,
+        Op::PutBucketPolicy => policy::put(cx, bucket, document).await,
         Op::GetBucketPolicyStatus => policy::status(cx, bucket).await,
         Op::GetPublicAccessBlock => access::get_block(cx, bucket).await,
-        Op::PutPublicAccessBlock => access::put_block(cx, bucket, body()?).await,
+        Op::PutPublicAccessBlock => access::put_block(cx, bucket, document).await,
         Op::DeletePublicAccessBlock => access::delete_block(cx, bucket).await,
         Op::GetBucketOwnershipControls => access::get_ownership(cx, bucket).await,
-        Op::PutBucketOwnershipControls => access::put_ownership(cx, bucket, body()?).await,
+        Op::PutBucketOwnershipControls => access::put_ownership(cx, bucket, document).await,
         Op::DeleteBucketOwnershipControls => access::delete_ownership(cx, bucket).await,
 
         Op::GetBucketTagging => match cx.core.bucket_setting::<TagSet>(bucket).await? {
@@ -60,7 +59,7 @@ pub(super) async fn run(
             None => Err(absent(ErrorCode::NoSuchTagSet, bucket)),
         },
         Op::PutBucketTagging => {
-            let tags = read::tagging(&body()?.document(cx).await?, Tagged::Bucket)?;
+            let tags = read::tagging(document, Tagged::Bucket)?;
             let tags = Some(tags).filter(|tags| !tags.is_empty());
             cx.core.set_bucket_setting(bucket, tags.as_ref()).await?;
             Ok(empty(StatusCode::NO_CONTENT))
@@ -70,7 +69,7 @@ pub(super) async fn run(
             None => Err(absent(ErrorCode::NoSuchCorsConfiguration, bucket)),
         },
         Op::PutBucketCors => {
-            let rules = read::cors_configuration(&body()?.document(cx).await?)?;
+            let rules = read::cors_configuration(document)?;
             cx.core.set_bucket_setting(bucket, Some(&rules)).await?;
             Ok(empty(StatusCode::OK))
         }
@@ -79,26 +78,26 @@ pub(super) async fn run(
             None => Err(absent(ErrorCode::NoSuchWebsiteConfiguration, bucket)),
         },
         Op::PutBucketWebsite => {
-            let website = read::website_configuration(&body()?.document(cx).await?)?;
+            let website = read::website_configuration(document)?;
             cx.core.set_bucket_setting(bucket, Some(&website)).await?;
             Ok(empty(StatusCode::OK))
         }
         Op::DeleteBucketWebsite => delete::<WebsiteConfiguration>(cx, bucket).await,
         Op::GetBucketLifecycleConfiguration => lifecycle::get(cx, bucket).await,
         Op::GetBucketNotificationConfiguration => notification::get(cx, bucket).await,
-        Op::PutBucketNotificationConfiguration => notification::put(cx, body()?, *skips_validation).await,
+        Op::PutBucketNotificationConfiguration => notification::put(cx, document, *skips_validation).await,
         Op::GetBucketReplication => match cx.core.bucket_setting::<Replication>(bucket).await? {
             Some(rules) => Ok(xml(rules.configuration.to_xml())),
             None => Err(absent(ErrorCode::ReplicationConfigurationNotFound, bucket)),
         },
-        Op::PutBucketReplication => replication::put(cx, body()?, *skips_validation).await,
+        Op::PutBucketReplication => replication::put(cx, document, *skips_validation).await,
         Op::DeleteBucketReplication => replication::delete(cx).await,
         Op::GetObjectLockConfiguration => match cx.core.bucket(bucket).await?.1.lock {
             Some(lock) => Ok(xml(write::object_lock_configuration(lock))),
             None => Err(absent(ErrorCode::ObjectLockConfigurationNotFound, bucket)),
         },
         Op::PutObjectLockConfiguration => {
-            let lock = read::object_lock_configuration(&body()?.document(cx).await?)?;
+            let lock = read::object_lock_configuration(document)?;
             let route = cx.route()?;
             cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
             cx.core
@@ -107,7 +106,7 @@ pub(super) async fn run(
             Ok(empty(StatusCode::OK))
         }
         Op::GetBucketEncryption => encryption::get(cx, bucket).await,
-        Op::PutBucketEncryption => encryption::put(cx, bucket, body()?).await,
+        Op::PutBucketEncryption => encryption::put(cx, bucket, document).await,
         Op::DeleteBucketEncryption => delete::<BucketEncryption>(cx, bucket).await,
         Op::DeleteBucketPolicy => delete::<esker_objects::bucket_settings::BucketPolicy>(cx, bucket).await,
         Op::DeleteBucketTagging => delete::<TagSet>(cx, bucket).await,
@@ -115,7 +114,7 @@ pub(super) async fn run(
         Op::DeleteBucketLifecycle => delete::<LifecycleConfiguration>(cx, bucket).await,
 
         Op::GetBucketUsage => usage::get(cx, bucket).await,
-        Op::PutBucketQuota => usage::put_quota(cx, bucket, body()?).await,
+        Op::PutBucketQuota => usage::put_quota(cx, bucket, document).await,
         Op::DeleteBucketQuota => usage::delete_quota(cx, bucket).await,
 
         // The same in every bucket (object-api 32).
@@ -128,11 +127,11 @@ pub(super) async fn run(
         Op::ListBucketIntelligentTieringConfigurations => Ok(xml(fixed::INTELLIGENT_TIERING.to_xml())),
         Op::ListBucketInventoryConfigurations => Ok(xml(fixed::INVENTORY.to_xml())),
         Op::ListBucketMetricsConfigurations => Ok(xml(fixed::METRICS.to_xml())),
-        Op::PutBucketAbac => unchanged(cx, fixed::ABAC, body()?).await,
-        Op::PutBucketAccelerateConfiguration => unchanged(cx, fixed::ACCELERATE, body()?).await,
-        Op::PutBucketDefaultStorageClass => unchanged(cx, fixed::DEFAULT_STORAGE_CLASS, body()?).await,
-        Op::PutBucketLogging => unchanged(cx, fixed::LOGGING, body()?).await,
-        Op::PutBucketRequestPayment => unchanged(cx, fixed::REQUEST_PAYMENT, body()?).await,
+        Op::PutBucketAbac => unchanged(fixed::ABAC, document),
+        Op::PutBucketAccelerateConfiguration => unchanged(fixed::ACCELERATE, document),
+        Op::PutBucketDefaultStorageClass => unchanged(fixed::DEFAULT_STORAGE_CLASS, document),
+        Op::PutBucketLogging => unchanged(fixed::LOGGING, document),
+        Op::PutBucketRequestPayment => unchanged(fixed::REQUEST_PAYMENT, document),
 
         // No bucket has one.
         Op::GetBucketAnalyticsConfiguration
@@ -157,7 +156,7 @@ async fn delete<S: BucketSetting>(cx: OpContext<'_>, bucket: &BucketRef) -> Resu
 }
 
 /// Answers a PUT of what is the case anyway.
-async fn unchanged(cx: OpContext<'_>, configuration: Fixed, body: OpBody) -> Result<Reply, S3Error> {
-    configuration.check(&body.document(cx).await?)?;
+fn unchanged(configuration: Fixed, document: &[u8]) -> Result<Reply, S3Error> {
+    configuration.check(document)?;
     Ok(empty(StatusCode::OK))
 }

@@ -1,6 +1,6 @@
 //! GetBucketNotificationConfiguration and PutBucketNotificationConfiguration (changes 7).
 
-use super::{OpBody, OpContext};
+use super::OpContext;
 use crate::reply::{Reply, empty, xml};
 use esker_access::AccountId;
 use esker_index::command::PutNotifications;
@@ -20,8 +20,12 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, 
     Ok(xml(configuration.unwrap_or_default().to_xml()))
 }
 
-pub(super) async fn put(cx: OpContext<'_>, body: OpBody, skips_validation: bool) -> Result<Reply, S3Error> {
-    let configuration = read::notification_configuration(&body.document(cx).await?)?;
+pub(super) async fn put(
+    cx: OpContext<'_>,
+    document: &[u8],
+    skips_validation: bool,
+) -> Result<Reply, S3Error> {
+    let configuration = read::notification_configuration(document)?;
     let bucket = cx.allowed.bucket()?;
     // Every permission is decided before anything tells which targets exist.
     let targets = by_target(cx, &configuration.rules)?;

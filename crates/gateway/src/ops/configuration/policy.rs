@@ -1,7 +1,7 @@
 //! GetBucketPolicy, PutBucketPolicy, GetBucketPolicyStatus.
 
 use super::super::acls::LIFT_ACCOUNT_BLOCK;
-use super::{OpBody, OpContext, absent};
+use super::{OpContext, absent};
 use crate::reply::{Reply, empty, json_document, xml};
 use esker_access::{PolicyKind, PublicAccessBlock};
 use esker_objects::bucket_settings::{BucketPolicy, Revocable};
@@ -22,10 +22,9 @@ pub(super) async fn status(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Repl
     Ok(xml(PolicyStatus { is_public }.to_xml()))
 }
 
-pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
-    let document = body.document(cx).await?;
+pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketRef, document: &[u8]) -> Result<Reply, S3Error> {
     let malformed = |why: String| S3Error::message(ErrorCode::MalformedPolicy, why);
-    let text = std::str::from_utf8(&document).map_err(|_| malformed("The policy is not UTF-8".to_owned()))?;
+    let text = std::str::from_utf8(document).map_err(|_| malformed("The policy is not UTF-8".to_owned()))?;
     // A stored policy that can't be loaded must still be replaceable.
     let replaced = load(cx, bucket).await.ok().map(|old| old.policy);
     let directory = cx.core.identities.latest();

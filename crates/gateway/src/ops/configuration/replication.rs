@@ -1,6 +1,6 @@
 //! PutBucketReplication and DeleteBucketReplication (changes 28).
 
-use super::{OpBody, OpContext};
+use super::OpContext;
 use crate::reply::{Reply, empty};
 use esker_access::Action;
 use esker_index::command::{CommandBody, PutReplication, ReplicationRules};
@@ -12,8 +12,12 @@ use esker_types::{FormatLevel, GroupId, VersioningState};
 use futures::future::try_join_all;
 use hyper::http::StatusCode;
 
-pub(super) async fn put(cx: OpContext<'_>, body: OpBody, skips_validation: bool) -> Result<Reply, S3Error> {
-    let configuration = read::replication_configuration(&body.document(cx).await?)?;
+pub(super) async fn put(
+    cx: OpContext<'_>,
+    document: &[u8],
+    skips_validation: bool,
+) -> Result<Reply, S3Error> {
+    let configuration = read::replication_configuration(document)?;
     let (bucket, target) = (cx.allowed.bucket()?, cx.allowed.may_pass_role(&configuration.role)?);
     // Each object is decided when it is sent. This only catches a sender who could read none.
     for rule in configuration.rules.iter().filter(|rule| rule.is_enabled) {

@@ -1,6 +1,6 @@
 //! ListTagsForResource, TagResource, UntagResource: a bucket's tags by the S3 Control API.
 
-use super::super::{OpBody, OpContext};
+use super::super::OpContext;
 use crate::reply::{Reply, empty, xml};
 use esker_objects::authorize::Given;
 use esker_objects::route::BucketRef;
@@ -13,14 +13,13 @@ use hyper::http::StatusCode;
 pub(in crate::ops) async fn run(
     cx: OpContext<'_>,
     input: ResourceTags,
-    body: Option<OpBody>,
+    document: &[u8],
 ) -> Result<Reply, S3Error> {
     let ResourceTags { change, .. } = input;
     let bucket = cx.bucket()?;
     let more = match &change {
         TagsChange::Merge => {
-            let body = body.ok_or(ErrorCode::InternalError)?;
-            let more = read::tag_resource(&body.document(cx).await?)?;
+            let more = read::tag_resource(document)?;
             cx.allowed.may_give(Given { tags: more.tags(), ..Given::default() }, None).await?;
             more
         }

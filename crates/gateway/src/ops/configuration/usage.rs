@@ -1,6 +1,6 @@
 //! What a bucket holds, and how much it may: `?esker-usage` and `?esker-quota`, ours and not S3's.
 
-use super::super::{OpBody, OpContext};
+use super::super::OpContext;
 use crate::reply::{Reply, empty, json};
 use esker_client::api::{BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 use esker_index::command::PutBucketQuota;
@@ -64,8 +64,12 @@ fn by_kind(usage: Usage) -> HeldByKind {
     }
 }
 
-pub(super) async fn put_quota(cx: OpContext<'_>, bucket: &BucketRef, body: OpBody) -> Result<Reply, S3Error> {
-    let quota = serde_json::from_slice::<BucketQuota>(&body.document(cx).await?).map_err(|error| {
+pub(super) async fn put_quota(
+    cx: OpContext<'_>,
+    bucket: &BucketRef,
+    document: &[u8],
+) -> Result<Reply, S3Error> {
+    let quota = serde_json::from_slice::<BucketQuota>(document).map_err(|error| {
         let message = format!("The body must be like {{\"bytes\":1000000}}: {error}");
         S3Error::message(ErrorCode::InvalidRequest, message)
     })?;

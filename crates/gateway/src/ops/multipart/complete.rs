@@ -1,7 +1,7 @@
 //! CompleteMultipartUpload: moves no byte, so that no white space is needed to keep the connection open
 //! (s3-rules 18).
 
-use super::super::{OpBody, OpContext, SentTo};
+use super::super::{Document, OpContext, SentTo};
 use crate::reply::{Reply, ReplyExt as _, unless_null, xml};
 use esker_s3::S3Error;
 use esker_s3::request::operation::CompleteMultipartUpload;
@@ -11,12 +11,13 @@ use esker_s3::xml::results::CompleteMultipartUploadResult;
 pub(in crate::ops) async fn run(
     cx: OpContext<'_>,
     input: &CompleteMultipartUpload,
-    body: OpBody,
+    document: Document,
     sent_to: SentTo<'_>,
 ) -> Result<Reply, S3Error> {
     let CompleteMultipartUpload { key, .. } = input;
     let bucket = cx.bucket()?;
-    let named = complete_multipart_upload(&body.document(cx).await?)?;
+    let named = complete_multipart_upload(&document)?;
+    drop(document);
     let (written, envelope) =
         cx.core.complete_upload(bucket, input, &named, |complete| cx.allowed.guarded(complete)).await?;
     let location = format!("{}://{}{}", sent_to.scheme.name(), sent_to.host, sent_to.path);

@@ -1,7 +1,7 @@
 //! UploadPart.
 
 use super::super::attach::check_digest;
-use super::super::{OpBody, OpContext};
+use super::super::{OpContext, UploadBody};
 use crate::reply::{Reply, ReplyExt as _, empty};
 use esker_objects::upload::{NewPart, Upload};
 use esker_objects::write::DEFAULT_CHECKSUM;
@@ -15,7 +15,7 @@ use hyper::http::{HeaderName, StatusCode, header};
 pub(in crate::ops) async fn run(
     cx: OpContext<'_>,
     input: &UploadPart,
-    body: OpBody,
+    body: UploadBody<'_>,
 ) -> Result<Reply, S3Error> {
     let UploadPart { key, upload, part_number, customer_key, .. } = input;
     let bucket = cx.bucket()?;

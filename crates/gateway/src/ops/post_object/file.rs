@@ -1,14 +1,16 @@
 //! The file of a form, as a body to store.
 
+use super::FormPolicy;
 use crate::request_body::RequestBody;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use esker_objects::data::Source;
-use esker_s3::form::{Delimiter, FileReader};
+use esker_s3::form::{Delimiter, FileReader, Form};
 use esker_s3::{ErrorCode, S3Error};
+use hyper::http::HeaderMap;
 use std::ops::RangeInclusive;
 
 /// The bytes of the file, which end before the form does.
-pub(super) struct FormFile {
+pub(crate) struct FormFile {
     reader: FileReader,
     /// What came together with the fields.
     begun: Option<Bytes>,
@@ -19,13 +21,35 @@ pub(super) struct FormFile {
 }
 
 impl FormFile {
-    pub(super) fn new(
-        delimiter: Delimiter,
-        begun: Bytes,
-        body: RequestBody,
-        size: RangeInclusive<u64>,
-    ) -> FormFile {
-        FormFile { reader: FileReader::new(delimiter), begun: Some(begun), body, size, received: 0 }
+    /// Reads a form's fields, up to where its file begins.
+    ///
+    /// # Errors
+    /// The body is no form, or its fields are too long.
+    pub(crate) async fn receive(
+        headers: &HeaderMap,
+        mut body: RequestBody,
+    ) -> Result<(Form, FormFile), S3Error> {
+        let delimiter = Delimiter::parse(headers)?;
+        let mut bytes = BytesMut::new();
+        while let Some(piece) = body.next().await? {
+            bytes.extend_from_slice(&piece);
+            if let Some((form, begins_at)) = Form::parse(&bytes, &delimiter)? {
+                let file = FormFile {
+                    reader: FileReader::new(delimiter),
+                    begun: Some(bytes.split_off(begins_at).freeze()),
+                    body: body.without_deadline(),
+                    size: 0..=u64::MAX,
+                    received: 0,
+                };
+                return Ok((form, file));
+            }
+        }
+        Err(ErrorCode::MalformedPostRequest.into())
+    }
+
+    /// Holds the file to the sizes that a policy allows.
+    pub(crate) fn limit(&mut self, policy: FormPolicy) {
+        self.size = policy.size;
     }
 }
 

@@ -222,6 +222,22 @@ impl RequestBuilder {
         connection.reply(self.method == "HEAD").await.expect("a whole reply")
     }
 
+    /// Waits until the server asks for the body, and sends all of it but its end.
+    pub async fn hold(self) -> Held {
+        let mut connection = Connection::open(self.address).await;
+        let request = self.header("expect", "100-continue");
+        let (head, mut body) = match request.body.is_empty() {
+            true => (request.header("transfer-encoding", "chunked").head(None), b"0\r\n\r\n".to_vec()),
+            false => (request.head(Some(request.body.len() as u64)), request.body),
+        };
+        connection.write(&head).await;
+        assert_eq!(connection.head().await.unwrap().0, 100, "{}", String::from_utf8_lossy(&head));
+        // More than what follows the file of a form.
+        let rest = body.split_off(body.len().saturating_sub(20));
+        connection.write(&body).await;
+        Held { connection, rest }
+    }
+
     /// Sends the request unsigned.
     pub async fn send_anonymously(self) -> Reply {
         let mut connection = Connection::open(self.address).await;
@@ -231,6 +247,25 @@ impl RequestBuilder {
         connection.write(&self.head_with(&headers)).await;
         connection.write(&self.body).await;
         connection.reply(self.method == "HEAD").await.expect("a whole reply")
+    }
+}
+
+/// A request whose last bytes are held back.
+pub struct Held {
+    connection: Connection,
+    rest: Vec<u8>,
+}
+
+impl Held {
+    /// Sends them, and reads the reply.
+    pub async fn finish(mut self) -> Reply {
+        self.connection.write(&self.rest).await;
+        self.reply().await
+    }
+
+    /// Reads the reply without sending them.
+    pub async fn reply(mut self) -> Reply {
+        self.connection.reply(false).await.expect("a whole reply")
     }
 }
 

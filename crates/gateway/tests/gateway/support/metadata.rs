@@ -40,6 +40,7 @@ pub struct FakeMetadata {
     groups: Mutex<BTreeMap<GroupId, MemoryRows>>,
     faults: Mutex<VecDeque<Option<Fault>>>,
     applied: watch::Sender<Proposed>,
+    accepted: Mutex<Vec<CommandBody>>,
     /// Whether anybody answers, and how many questions came meanwhile.
     reached: watch::Sender<bool>,
     questions: AtomicUsize,
@@ -58,6 +59,7 @@ impl FakeMetadata {
             clock,
             groups: Mutex::default(),
             faults: Mutex::default(),
+            accepted: Mutex::default(),
             applied: watch::Sender::new(Vec::new()),
             reached: watch::Sender::new(true),
             questions: AtomicUsize::new(0),
@@ -166,6 +168,11 @@ impl FakeMetadata {
         self.applied.borrow().clone()
     }
 
+    /// What was applied and not refused since the last call.
+    pub fn take_accepted(&self) -> Vec<CommandBody> {
+        std::mem::take(&mut *self.accepted.lock().unwrap())
+    }
+
     /// Waits until something that was applied satisfies `wanted`.
     pub async fn until(&self, wanted: impl Fn(&CommandBody) -> bool) {
         let mut applied = self.applied.subscribe();
@@ -190,6 +197,7 @@ impl FakeMetadata {
         let rows = groups.entry(group).or_default();
         let outcome = esker_index::apply(rows, group, &command).unwrap();
         drop(groups);
+        self.accepted.lock().unwrap().extend(outcome.is_ok().then(|| command.body.clone()));
         self.applied.send_modify(|all| all.push((group, command.body)));
         outcome
     }
