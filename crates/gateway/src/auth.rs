@@ -377,19 +377,21 @@ impl Authenticator {
         let own = || self.credentials.lookup(access_key).filter(|_| turn == 0).map(|own| own.secret);
         let directory = self.identities.latest();
         let Some(keys) = directory.root_keys() else { return Ok(own()) };
-        if self.identities.has_lost_key() {
-            return Ok(own());
-        }
+        // Without the identity key, only the access key tells that the node's own pair may be one that has ended.
+        let may_have_ended = || keys.ended(now).any(|pair| pair.access_key == access_key);
         let is_meant = |pair: &&RootKey| pair.access_key == access_key && pair.is_valid_at(now);
         let mut pairs = keys.pairs().iter().filter(is_meant).peekable();
+        if self.identities.has_lost_key() {
+            return Ok(own().filter(|_| pairs.peek().is_some() || !may_have_ended()));
+        }
         if pairs.peek().is_none() {
             return Ok(None);
         }
         let key = match (self.identities.key(), own()) {
             (Ok(key), _) => key,
             // The node gets the key in a moment, as when an upgrade was just finished. Its own pair counted until then.
-            (Err(_), Some(own)) => return Ok(Some(own)),
-            (Err(error), None) => return Err(error),
+            (Err(_), Some(own)) if !may_have_ended() => return Ok(Some(own)),
+            (Err(error), _) => return Err(error),
         };
         Ok(pairs.filter_map(|pair| pair.secret(&key)).nth(turn).map(SecretKey::new))
     }

@@ -11,12 +11,18 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::OnceLock;
 
+/// Half of what a row can hold, and enough for some 300 pairs.
+const RETIRED_BYTES_MAX: usize = 64 << 10;
+
 /// All pairs that root can sign with.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RootKeys {
     version: Format,
     pairs: Vec<RootKey>,
+    /// Pairs that were replaced or retired, newest first, so that a node's old settings can't bring them back. From format level 6 on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    retired: Vec<RootKey>,
 }
 
 /// A pair whose secret key is sealed.
@@ -106,7 +112,27 @@ impl RootKeys {
 
     /// These pairs.
     pub fn new(pairs: Vec<RootKey>) -> RootKeys {
-        RootKeys { version: Format, pairs }
+        RootKeys { version: Format, pairs, retired: Vec::new() }
+    }
+
+    /// These pairs in place of the present ones. Those that are left out or have ended are remembered, which needs format level 6.
+    #[must_use]
+    pub fn followed_by(&self, pairs: Vec<RootKey>, now: Timestamp) -> RootKeys {
+        let is_left_out = |old: &&RootKey| pairs.iter().all(|new| new.secret != old.secret);
+        let left_out: Vec<RootKey> = self.pairs.iter().filter(is_left_out).cloned().collect();
+        let (pairs, ended): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|pair| pair.is_valid_at(now));
+        let mut bytes = 0;
+        let retired =
+            ended.into_iter().chain(left_out).chain(self.retired.iter().cloned()).take_while(|pair| {
+                bytes += serde_json::to_vec(pair).map_or(0, |text| text.len());
+                bytes <= RETIRED_BYTES_MAX
+            });
+        RootKeys { version: Format, pairs, retired: retired.collect() }
+    }
+
+    /// The pairs that are known to have ended.
+    pub fn ended(&self, now: Timestamp) -> impl Iterator<Item = &RootKey> {
+        self.pairs.iter().filter(move |pair| !pair.is_valid_at(now)).chain(&self.retired)
     }
 
     /// All pairs, also those that have ended.
@@ -156,6 +182,21 @@ mod tests {
         pair.end(at(50));
         pair.end(at(90));
         assert!(pair.is_valid_at(at(49)) && !pair.is_valid_at(at(50)));
+    }
+
+    #[test]
+    fn the_row_remembers_the_latest_pairs_that_have_ended_and_stays_bounded() {
+        let (key, now) = (IdentityKey::new([7; 32]), Timestamp::from_millis(1000));
+        let mut keys = RootKeys::default();
+        for number in 0..800_u128 {
+            let pair = RootKey::seal("admin", &number.to_string(), "a test", &key, number.to_le_bytes());
+            keys = keys.followed_by(Vec::from_iter(pair), now);
+        }
+        let stored = keys.row().1.expect("it has a value");
+        assert!(stored.len() < RETIRED_BYTES_MAX + 2000, "{}", stored.len());
+        let read = RootKeys::read(&stored).expect("readable");
+        let ended: Vec<_> = read.ended(now).take(2).map(|pair| pair.secret(&key)).collect();
+        assert_eq!(ended, [Some("798"), Some("797")]);
     }
 
     /// Made with Python's `cryptography`.

@@ -60,6 +60,14 @@ fn nodes_with_different_root_keys_agree_on_one_set() {
     // The same settings are no wish to change anything, and none at all bring no others.
     restart_with(&mut cluster, Some(second));
     await_works(cluster.nodes(), second, false);
+    // Nor does a node without a record of them, as a new one is, bring them back.
+    cluster.node(1).await_line("settings are ignored", PATIENCE);
+    assert!(cluster.node_mut(1).stop().success());
+    std::fs::remove_file(cluster.node(1).data_dir().join("root-keys.given")).expect("it was written");
+    cluster.node_mut(1).start();
+    cluster.await_healthy();
+    cluster.node(1).await_line("settings are ignored", PATIENCE);
+    await_works(cluster.nodes(), second, false);
     restart_with(&mut cluster, None);
     await_works(cluster.nodes(), FIRST, true);
 

@@ -11,6 +11,8 @@ pub(super) struct Own<'a> {
     pub(super) used: Option<&'a RootKeys>,
     /// What the settings gave at the last start.
     pub(super) last: &'a LastStart,
+    /// Whether the cluster remembers that it has replaced or retired the node's keys.
+    pub(super) has_ended: bool,
 }
 
 /// A pair of the cluster's that is in force.
@@ -41,25 +43,27 @@ pub(super) fn decide(own: &Own<'_>, cluster: Option<&[Known]>) -> Decision {
     };
     let is_known = |keys: &RootKeys| cluster.iter().any(|known| known.keys == *keys);
     let Some(given) = own.given else {
-        let used = own.used.filter(|used| *own.last == LastStart::Unknown && !is_known(used));
+        let used =
+            own.used.filter(|used| *own.last == LastStart::Unknown && !is_known(used) && !own.has_ended);
         return used.map_or(Decision::Agreed, |keys| Decision::Add(keys.clone()));
     };
     if cluster.iter().any(|known| known.keys == *given && !known.ends) {
         return Decision::Agreed;
     }
-    match own.last {
-        // They were replaced before this node came.
-        LastStart::Unknown if is_known(given) => Decision::Ignored,
-        LastStart::Unknown => Decision::Add(given.clone()),
-        LastStart::Corrupt => Decision::Ignored,
-        LastStart::Gave(last) if last.as_ref().is_some_and(|last| last.is_of(given)) => Decision::Ignored,
-        LastStart::Gave(last) => {
-            let former = |known: &Known| last.as_ref().is_some_and(|last| last.is_of(&known.keys));
-            let lasting = || cluster.iter().enumerate().filter(|(_, known)| !known.ends);
-            // Nodes with other keys keep theirs, unless nobody knows which ones these replace.
-            let only_former = lasting().any(|(_, known)| former(known));
-            let replaced = lasting().filter(|(_, known)| !only_former || former(known));
-            Decision::Replace(given.clone(), replaced.map(|(place, _)| place).collect())
+    let last = match own.last {
+        // Only an intact record proves that somebody has set them anew.
+        LastStart::Unknown | LastStart::Empty if own.has_ended || is_known(given) => {
+            return Decision::Ignored;
         }
-    }
+        LastStart::Unknown => return Decision::Add(given.clone()),
+        LastStart::Corrupt => return Decision::Ignored,
+        last if last.gave(given) => return Decision::Ignored,
+        last => last,
+    };
+    let former = |known: &Known| last.gave(&known.keys);
+    let lasting = || cluster.iter().enumerate().filter(|(_, known)| !known.ends);
+    // Nodes with other keys keep theirs, unless nobody knows which ones these replace.
+    let only_former = lasting().any(|(_, known)| former(known));
+    let replaced = lasting().filter(|(_, known)| !only_former || former(known));
+    Decision::Replace(given.clone(), replaced.map(|(place, _)| place).collect())
 }

@@ -21,6 +21,8 @@ pub(crate) enum LastStart {
     Unknown,
     /// The settings gave these keys, or none.
     Gave(Option<Digest>),
+    /// The file is empty: the settings gave none below format level 5, or it was truncated.
+    Empty,
     /// The file is corrupt, so keys in the settings may be ones that were retired.
     Corrupt,
 }
@@ -51,6 +53,9 @@ impl LastStart {
     /// What a data directory says.
     pub(crate) fn read(disk: &dyn Disk, data_dir: &Path) -> Result<LastStart, DiskError> {
         let Some(bytes) = read_file(disk, &data_dir.join(FILE), 4096)? else { return Ok(LastStart::Unknown) };
+        if bytes.is_empty() {
+            return Ok(LastStart::Empty);
+        }
         let bytes = match bytes.split_last_chunk() {
             Some((body, stored)) if *stored == checksum(body) => body,
             _ => &bytes,
@@ -92,7 +97,7 @@ impl LastStart {
 pub(crate) fn clear_corrupt_record(disk: &dyn Disk, data_dir: &Path) -> Result<(), DiskError> {
     match LastStart::read(disk, data_dir)? {
         LastStart::Corrupt => write_atomically(disk, &data_dir.join(FILE), &[], Permissions::OwnerOnly),
-        LastStart::Unknown | LastStart::Gave(_) => Ok(()),
+        LastStart::Unknown | LastStart::Empty | LastStart::Gave(_) => Ok(()),
     }
 }
 

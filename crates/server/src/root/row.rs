@@ -101,11 +101,21 @@ impl RootRow {
         sealed.ok_or(RowError::Sealing)
     }
 
-    /// Commits these pairs, but for those that have ended, if no identity has changed since `known`.
-    pub(super) async fn write(&self, known: u64, mut pairs: Vec<RootKey>) -> Result<(), RowError> {
-        let now = self.now();
-        pairs.retain(|pair| pair.is_valid_at(now));
-        let change = ChangeIdentities { known, changes: vec![RootKeys::new(pairs).row()] };
+    /// Whether the row can remember pairs that have ended.
+    pub(super) fn remembers(&self) -> bool {
+        self.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Six
+    }
+
+    /// Commits these pairs in place of those `before`, if no identity has changed since `known`.
+    pub(super) async fn write(
+        &self,
+        known: u64,
+        before: &RootKeys,
+        pairs: Vec<RootKey>,
+    ) -> Result<(), RowError> {
+        let after = before.followed_by(pairs, self.now());
+        let after = if self.remembers() { after } else { RootKeys::new(after.pairs().to_vec()) };
+        let change = ChangeIdentities { known, changes: vec![after.row()] };
         match self.proposals.propose(change.into()).await? {
             Ok(()) => Ok(()),
             Err(Refusal::IdentitiesMoved { .. }) => Err(RowError::Busy),
@@ -159,7 +169,7 @@ impl RootRow {
                 }
                 RootKeysRequest::Reset => Some(self.reset(&mut pairs)?),
             };
-            match self.write(version, pairs.clone()).await {
+            match self.write(version, &keys, pairs.clone()).await {
                 Ok(()) => return Ok(shown(&pairs, now, made)),
                 Err(RowError::Busy) => {}
                 Err(error @ RowError::Metadata(_)) => return Err(unavailable(&error)),

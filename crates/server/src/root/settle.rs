@@ -6,8 +6,8 @@ use super::row::{RowError, is_key_of_user, read_row};
 use super::{OwnKeys, RootRow, Source};
 use crate::settings::RootKeys as Keys;
 use esker_env::{Disk, DiskError};
-use esker_iam::{IdentityKey, RootKey};
-use esker_types::GroupId;
+use esker_iam::{IdentityKey, RootKey, RootKeys};
+use esker_types::{GroupId, Timestamp};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,10 +96,13 @@ impl Settling {
             },
             ends: pair.until().is_some(),
         };
-        let cluster: Option<Vec<Known>> = row.map(|_| pairs.iter().map(known).collect());
+        let cluster: Option<Vec<Known>> = row.as_ref().map(|_| pairs.iter().map(known).collect());
+        let row = row.unwrap_or_default();
+        let has_ended =
+            self.own.as_ref().is_some_and(|own| row.ended(now).any(|pair| is_pair(pair, &own.keys, key)));
         let used = self.own.as_ref().filter(|_| self.is_old || cluster.is_none()).map(|own| &own.keys);
         let access_keys = || pairs.iter().map(|pair| pair.access_key.clone()).collect::<Vec<String>>();
-        let decision = decide(&Own { given, used, last: &last }, cluster.as_deref());
+        let decision = decide(&Own { given, used, last: &last, has_ended }, cluster.as_deref());
         if self.yields_to_user(&decision, &pairs).await? {
             // The start is not noted, so the next one tries these keys again.
             return Ok(Some(Agreement::Ignored(access_keys())));
@@ -111,22 +114,16 @@ impl Settling {
                 _ => Agreement::Cluster(access_keys()),
             },
             Decision::Ignored => {
-                if last == LastStart::Corrupt {
-                    tracing::error!(
-                        "root-keys.given is corrupt, so changed root keys can't be told from retired ones"
-                    );
+                if let Some(given) = given.filter(|given| !has_ended && last.gave(given)) {
+                    self.remember(version, &row, given, key).await?;
                 }
-                tracing::warn!(
-                    in_force = access_keys().join(", "),
-                    "the root keys in this node's settings are ignored: the cluster has others since they were set. To make them \
-                     the cluster's, start this node once without them, and then with them"
-                );
+                warn_of_ignored(&last, &access_keys());
                 Agreement::Ignored(access_keys())
             }
             Decision::Add(keys) => {
                 let others = access_keys();
                 pairs.push(self.row.seal(&keys, &self.row.node, key)?);
-                self.row.write(version, pairs).await?;
+                self.row.write(version, &row, pairs).await?;
                 if !others.is_empty() {
                     tracing::warn!(
                         access_key = keys.access_key,
@@ -144,12 +141,11 @@ impl Settling {
                         pair.end(end);
                     }
                 }
-                let Keys { access_key, secret_key } = &keys;
-                pairs.retain(|pair| pair.access_key != *access_key || pair.secret(key) != Some(secret_key));
+                pairs.retain(|pair| !is_pair(pair, &keys, key));
                 pairs.push(self.row.seal(&keys, &self.row.node, key)?);
-                self.row.write(version, pairs).await?;
+                self.row.write(version, &row, pairs).await?;
                 tracing::info!(
-                    access_key,
+                    access_key = keys.access_key,
                     "the root keys in this node's settings are the cluster's from now on"
                 );
                 Agreement::Own
@@ -157,6 +153,22 @@ impl Settling {
         };
         self.note_start().await?;
         Ok(Some(agreement))
+    }
+
+    /// Tells the cluster of keys that it replaced before format level 6, and so has forgotten.
+    async fn remember(
+        &self,
+        version: u64,
+        row: &RootKeys,
+        keys: &Keys,
+        key: &IdentityKey,
+    ) -> Result<(), RowError> {
+        if !self.row.remembers() || row.pairs().iter().any(|pair| is_pair(pair, keys, key)) {
+            return Ok(());
+        }
+        let mut ended = self.row.seal(keys, &self.row.node, key)?;
+        ended.end(Timestamp(0));
+        self.row.write(version, row, row.pairs().iter().cloned().chain([ended]).collect()).await
     }
 
     /// Whether new root keys are ignored because they would shadow a user's access key. They are not if root has no others, as
@@ -195,4 +207,19 @@ impl Settling {
         });
         Ok(write.await.map_err(|_| SettleError::Stopping)??)
     }
+}
+
+fn is_pair(pair: &RootKey, keys: &Keys, key: &IdentityKey) -> bool {
+    pair.access_key == keys.access_key && pair.secret(key) == Some(keys.secret_key.as_str())
+}
+
+fn warn_of_ignored(last: &LastStart, in_force: &[String]) {
+    if *last == LastStart::Corrupt {
+        tracing::error!("root-keys.given is corrupt, so changed root keys can't be told from retired ones");
+    }
+    tracing::warn!(
+        in_force = in_force.join(", "),
+        "the root keys in this node's settings are ignored: the cluster has others since they were set. To make them \
+         the cluster's, start this node once without them, and then with them"
+    );
 }

@@ -26,7 +26,7 @@ fn after(given: &str, used: &str, last: &LastStart, before: Option<&str>) -> Str
     let some = |name: &str| (!name.is_empty()).then(|| keys(name));
     let (given, used) = (some(given), some(used));
     let before = before.map(cluster);
-    let own = Own { given: given.as_ref(), used: used.as_ref(), last };
+    let own = Own { given: given.as_ref(), used: used.as_ref(), last, has_ended: false };
     let mut pairs = before.clone().unwrap_or_default();
     match decide(&own, before.as_deref()) {
         Decision::Agreed => {}
@@ -83,6 +83,19 @@ fn keys_that_were_given_before_are_no_wish_to_change_the_cluster_s() {
 }
 
 #[test]
+fn keys_that_have_ended_come_back_only_by_a_recorded_change_of_the_settings() {
+    let (old, now) = (keys("a"), cluster("b"));
+    let decided = |given, last: LastStart| {
+        decide(&Own { given, used: Some(&old), last: &last, has_ended: true }, Some(&now))
+    };
+    for last in [LastStart::Unknown, LastStart::Empty, LastStart::Corrupt, gave("a")] {
+        assert!(decided(Some(&old), last) == Decision::Ignored);
+    }
+    assert!(decided(None, LastStart::Unknown) == Decision::Agreed);
+    assert!(decided(Some(&old), gave("")) == Decision::Replace(old.clone(), vec![0]));
+}
+
+#[test]
 fn a_node_remembers_what_its_settings_gave_and_does_not_tell_it() {
     let (disk, dir) = (SimDisk::new(), Path::new("/d"));
     disk.create_dir_all(dir).unwrap();
@@ -92,7 +105,8 @@ fn a_node_remembers_what_its_settings_gave_and_does_not_tell_it() {
         let LastStart::Gave(Some(digest)) = LastStart::read(&disk, dir).unwrap() else { panic!("a digest") };
         assert!(digest.is_of(&keys("a")) && !digest.is_of(&keys("b")));
         LastStart::write(None, level, &disk, dir, &SeededRandom::new(1)).unwrap();
-        assert_eq!(LastStart::read(&disk, dir).unwrap(), LastStart::Gave(None));
+        let none = if level == FormatLevel::Four { LastStart::Empty } else { LastStart::Gave(None) };
+        assert_eq!(LastStart::read(&disk, dir).unwrap(), none);
     }
 }
 
