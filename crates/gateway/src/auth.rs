@@ -3,6 +3,7 @@
 use crate::arrival::Arrival;
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
+use esker_env::Clock;
 use esker_iam::{Caller, IdentityKey, RootKey, SessionError};
 use esker_objects::authorize::{Actor, Authenticated, Identity, SignedBy};
 use esker_objects::cache::Generations;
@@ -123,6 +124,7 @@ pub(crate) struct Authenticator {
     /// The node's own keys of root, until the cluster has agreed on some.
     credentials: Arc<dyn Credentials>,
     identities: Arc<Identities>,
+    clock: Arc<dyn Clock>,
     hosting: Hosting,
     signature_v2: SignatureV2,
     keys: Mutex<Generations<(String, CredentialScope), CachedKey>>,
@@ -132,11 +134,12 @@ impl Authenticator {
     pub(crate) fn new(
         credentials: Arc<dyn Credentials>,
         identities: Arc<Identities>,
+        clock: Arc<dyn Clock>,
         settings: &Settings,
         hosting: Hosting,
     ) -> Authenticator {
         let keys = Mutex::new(Generations::new(SIGNING_KEYS_MAX));
-        Authenticator { credentials, identities, hosting, signature_v2: settings.signature_v2, keys }
+        Authenticator { credentials, identities, clock, hosting, signature_v2: settings.signature_v2, keys }
     }
 
     /// Verifies a request's signature. `None`: it has none.
@@ -377,6 +380,10 @@ impl Authenticator {
         let own = || self.credentials.lookup(access_key).filter(|_| turn == 0).map(|own| own.secret);
         let directory = self.identities.latest();
         let Some(keys) = directory.root_keys() else { return Ok(own()) };
+        // A clock that is set back must not revive a replaced pair, so the cluster's time counts, too.
+        let is_ending =
+            keys.pairs().iter().any(|pair| pair.access_key == access_key && pair.until().is_some());
+        let now = if is_ending { now.max(self.clock.now()) } else { now };
         // Without the identity key, only the access key tells that the node's own pair may be one that has ended.
         let may_have_ended = || keys.ended(now).any(|pair| pair.access_key == access_key);
         let is_meant = |pair: &&RootKey| pair.access_key == access_key && pair.is_valid_at(now);

@@ -127,7 +127,10 @@ impl Feeds {
         let is_overdue =
             |since: Timestamp| since.plus_millis(u64::from(ReaderRecord::LAG_SECONDS_DEFAULT) * 1000) <= now;
         for status in deliveries.into_iter().filter(|status| status.is_paused && status.is_ending) {
-            if status.position.is_none() || status.unread_since.is_some_and(is_overdue) {
+            if status.position.is_none()
+                || status.unread_since.is_some_and(is_overdue)
+                    && self.proposer.may_expire_by(self.group, now).await?
+            {
                 let cancel = ChangeDelivery {
                     bucket: status.bucket,
                     target: status.target,

@@ -62,12 +62,16 @@ impl LeaderJob for Snapshots {
             return Ok(());
         }
         let (mut survey, mut backlog, mut next) = (Survey::default(), Vec::new(), Some(BucketId(0)));
+        let mut failed = None;
         while let Some(from) = next {
             let now = self.proposer.now();
             let (page, following) = self.proposer.ask(self.group, SurveySnapshots { from, now }).await?;
             for status in &page {
-                if self.tend(status, now, &mut survey).await? {
-                    backlog.push(status.bucket);
+                match self.tend(status, now, &mut survey).await {
+                    Ok(may_release) => backlog.extend(may_release.then_some(status.bucket)),
+                    // A leader whose time is ahead holds back one bucket's expiry. The others still need their snapshots.
+                    Err(error) if self.proposer.leads(self.group) => failed = Some(error),
+                    Err(error) => return Err(error),
                 }
             }
             next = following;
@@ -79,7 +83,7 @@ impl LeaderJob for Snapshots {
             backlog = self.release_each(backlog).await?;
             self.is_behind = !backlog.is_empty() && Instant::now() >= deadline;
         }
-        Ok(())
+        failed.map_or(Ok(()), Err)
     }
 
     fn stand_by(&mut self) {

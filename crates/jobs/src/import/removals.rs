@@ -26,7 +26,7 @@ impl Gone {
 impl Pass<'_> {
     /// Pauses the job if these removals need a confirmation. `removable` is what is left of the job's 1 %.
     pub(super) fn approve(&self, removals: &[Removal], removable: &mut u64) -> Result<(), Fault> {
-        let now = self.cx.filler.objects.now();
+        let now = self.cx.filler.objects.clock.local_now();
         if let Some(objection) = objection(removals, *removable, now).filter(|_| !self.cx.request.yes) {
             return Err(Fault::Item(format!(
                 "{objection} To remove the same here, repeat the command with --yes."

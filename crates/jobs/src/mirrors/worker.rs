@@ -366,7 +366,8 @@ fn explain(refusal: Refusal) -> S3Error {
     let message = match refusal {
         Refusal::VersionLocked => {
             "The source has removed this version or weakened its lock, which still binds by this cluster's clock. The mirror \
-             waits until the lock ends. If the clocks agree, the source can't be trusted."
+             waits until the lock ends. If the clocks agree and `esker admin status` does not ask for --confirm-time, \
+             the source can't be trusted."
                 .to_owned()
         }
         Refusal::DateOutOfRange => {

@@ -320,7 +320,8 @@ impl Copier {
     }
 
     fn lasting(&self, record: &ObjectRecord) -> Option<Retention> {
-        record.lock.retention.filter(|it| it.until > self.objects.now().plus_millis(RETENTION_MARGIN_MILLIS))
+        let now = self.objects.clock.local_now();
+        record.lock.retention.filter(|it| it.until > now.plus_millis(RETENTION_MARGIN_MILLIS))
     }
 
     /// Sets attributes of an equal object: the one that changed, or else those that it has, whose changes may have been missed.
