@@ -45,6 +45,7 @@ pub(crate) async fn start(
     chosen.full_segment_age_max = Some(std::time::Duration::from_secs(5));
     chosen.log_is_lost = damaged_log::is_lost(&*world.disk, dir)?;
     chosen.confirmed_time = settings.confirmed_time;
+    chosen.expected_downtime = settings.expected_downtime;
     if settings.confirmed_time.is_some_and(|time| !esker_index::clock::agree(time, world.clock.now())) {
         tracing::warn!(
             "--confirm-time is over an hour from this machine's clock, and confirms nothing: correct or remove it"

@@ -181,6 +181,16 @@ fn a_server_that_was_off_for_years_serves_at_once_and_expires_data_when_that_is_
     eventually("the object expires", PATIENCE, is_gone).expect("lifecycle rules resume");
 }
 
+#[test]
+fn only_the_expected_downtime_needs_no_confirmation() {
+    let mut store = Store::alone(options(0).args(&["--expected-downtime", "8d"]));
+    store.restart(Duration::days(7));
+    store.cluster.node(0).await_line("the clock was confirmed", PATIENCE);
+    store.restart(TWO_YEARS);
+    store.cluster.node(0).await_line("the clock jumped 723 days ahead", PATIENCE);
+    store.assert_intact();
+}
+
 /// A stopped store whose time release 0.5.0 has moved two years ahead, with the tested binary in its place.
 fn left_in_the_future(options: Options) -> Option<Store> {
     let released =

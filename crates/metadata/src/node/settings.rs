@@ -75,6 +75,8 @@ pub struct Settings {
     pub log_is_lost: bool,
     /// The current time according to an operator. It confirms the clock while the two agree.
     pub confirmed_time: Option<Timestamp>,
+    /// Jumps of the clock up to this length are confirmed at once.
+    pub expected_downtime: Duration,
 
     /// What to do if group 0 is empty.
     pub formation: Formation,
@@ -121,6 +123,7 @@ impl Settings {
             engine_is_new: false,
             log_is_lost: false,
             confirmed_time: None,
+            expected_downtime: Duration::ZERO,
 
             formation: Formation::Alone,
             election_timeout_min: Duration::from_millis(500),

@@ -27,11 +27,25 @@ impl Group {
             return None;
         }
         let (reading, witness) = match directory {
-            _ if self.id() == GroupId::DIRECTORY => (self.time().local_now(), self.settings().confirmed_time),
+            _ if self.id() == GroupId::DIRECTORY => {
+                let reading = self.time().local_now();
+                (reading, self.witness(reading))
+            }
             Some(directory) => (directory.time().now(), directory.rows().clock().confirmed_time()),
             None => (date, None),
         };
         self.rows().clock().due(date, reading, witness)
+    }
+
+    /// The time that the operator vouches for, through this node's settings.
+    fn witness(&self, reading: Timestamp) -> Option<Timestamp> {
+        let clock = self.rows().clock();
+        match clock.advanced(reading).doubt(reading)? {
+            ClockDoubt::Jumped(seconds) if seconds <= self.settings().expected_downtime.as_secs() => {
+                Some(clock.time)
+            }
+            _ => self.settings().confirmed_time,
+        }
     }
 
     /// One round of upkeep. `logged` is the doubt of the last round.

@@ -96,6 +96,7 @@ impl SettingsSource {
             cluster,
             upgrade: if self.hold_upgrade == Some(true) { UpgradeEnd::Held } else { UpgradeEnd::ByItself },
             confirmed_time: clock::confirmed_time(self.confirm_time.as_deref())?,
+            expected_downtime: time(self.expected_downtime, 0),
             log: log::filter(self.log.as_deref())?,
             log_format: self.log_format.unwrap_or_default(),
             access_log: requests::access_log(self.access_log),

@@ -191,6 +191,7 @@ pub(crate) struct Settings {
     pub(crate) cluster: ClusterSettings,
     pub(crate) upgrade: UpgradeEnd,
     pub(crate) confirmed_time: Option<Timestamp>,
+    pub(crate) expected_downtime: Duration,
     /// In the syntax of tracing-subscriber.
     pub(crate) log: String,
     pub(crate) log_format: LogFormat,

@@ -368,6 +368,11 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_CONFIRM_TIME", value_name = "DATE")]
     pub(super) confirm_time: Option<String>,
 
+    /// For a store that is regularly off for over 20 hours: downtime up to this length needs no --confirm-time. A clock that
+    /// is wrong by as much then ends locks early [default: 0s]
+    #[arg(long, env = "ESKER_EXPECTED_DOWNTIME", value_name = "TIME")]
+    pub(super) expected_downtime: Option<Time>,
+
     /// What Esker logs: error, warn, info, debug, trace or off. To choose by part, give a filter in the syntax of
     /// tracing-subscriber: warn,esker_storage=debug [default: info]
     #[arg(long, env = "ESKER_LOG", value_name = "LEVEL")]
@@ -520,6 +525,7 @@ impl SettingsSource {
             maintenance_rate: self.maintenance_rate.or(other.maintenance_rate),
             hold_upgrade: self.hold_upgrade.or(other.hold_upgrade),
             confirm_time: self.confirm_time.or(other.confirm_time),
+            expected_downtime: self.expected_downtime.or(other.expected_downtime),
             log: self.log.or(other.log),
             log_format: self.log_format.or(other.log_format),
             access_log: self.access_log.or(other.access_log),
