@@ -17,6 +17,8 @@ def document(line: str, code: int = 0) -> Any:
 
 
 def unpublish_fails_while_the_bucket_is_public() -> None:
+    run_esker("bucket publish files/one/")
+    assert "replaces files/one/" in run_esker("bucket publish files/two/").output
     harmless = PUBLIC | {"Effect": "Deny", "Action": "s3:PutObjectRetention"}
     esker.ok("DELETE", "/files?publicAccessBlock")
     esker.ok("PUT", "/files?policy", policy_of(harmless, PUBLIC, PUBLIC | {"Sid": "Imported"}))

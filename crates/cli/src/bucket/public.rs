@@ -1,8 +1,8 @@
 //! `esker bucket publish` lets everybody read a bucket, or a part of it, and `unpublish` ends that.
 
-use crate::Error;
 use crate::location::Location;
 use crate::report::Report;
+use crate::{Error, terminal};
 use esker_client::{Client, Unpublished};
 use esker_s3::printable::printable;
 use serde_json::json;
@@ -11,7 +11,14 @@ pub(super) async fn publish(
     client: &Client,
     Location { bucket, prefix }: &Location,
 ) -> Result<Report, Error> {
+    let replaced = client.published(bucket).await.filter(|old| !old.starts_with(prefix.as_str()));
     client.publish(bucket, prefix).await?;
+    if let Some(old) = replaced {
+        let old = printable(&old);
+        terminal::note(&format!(
+            "esker: warning: a bucket has one published prefix, so this replaces {bucket}/{old}"
+        ));
+    }
     let caution = match prefix.is_empty() || prefix.ends_with('/') {
         true => String::new(),
         false => format!(
