@@ -107,7 +107,12 @@ impl Node {
         };
         damaged_index::forget(index, &unjoined_node.dir).await?;
         let mut access = MetadataClient::start(&unjoined_node, settled, metadata.as_ref(), world);
-        let failure = crate::diverged::watch_failure(&mut access, world.disk.clone(), &unjoined_node.dir);
+        let failure = access.replicas.clone().map(|replicas| {
+            let ((report, reported), dir) =
+                (tokio::sync::watch::channel(None), unjoined_node.dir.path().to_owned());
+            access.go_on(crate::diverged::report_failure(replicas, world.disk.clone(), dir, report));
+            reported
+        });
         if let Some(storage) = &storage {
             let (offered, dir) = (unjoined_node.storage.clone(), unjoined_node.dir.clone());
             crate::lost_fences::offer(storage.clone(), offered, world.disk.clone(), dir, &mut access)?;
