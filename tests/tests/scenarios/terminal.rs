@@ -101,6 +101,7 @@ fn what_cannot_be_reversed_asks_on_a_terminal() {
         ("snapshot schedule photos daily --every 1d --count 7 --lock 7d", "locked for"),
         ("batch retain s3://photos/list --mode compliance --until 2090-01-01", "Until 2090-01-01"),
         ("lifecycle resume photos", "lifecycle simulate photos"),
+        ("job resume lifecycle", "restored buckets"),
         ("admin upgrade finish", "Earlier releases"),
         ("admin node replace 7f3a --accept-data-loss", "only copy"),
         ("admin disk replace /mnt/d1 --accept-data-loss", "only copy"),

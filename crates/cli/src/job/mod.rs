@@ -59,6 +59,9 @@ pub(crate) enum JobCommand {
         /// The job's id
         #[arg(value_parser = job_id)]
         id: String,
+        /// Does not ask before lifecycle rules resume
+        #[arg(long)]
+        yes: bool,
     },
     /// Ends a job; what it has changed stays changed
     Cancel {
@@ -81,7 +84,14 @@ pub(crate) async fn run(cx: &Context, command: JobCommand) -> Result<Report, Err
         JobCommand::List { bucket, all } => return list(client, bucket.as_deref(), all).await,
         JobCommand::Show { id } => with_failed_tasks(client, client.job(&id).await?).await,
         JobCommand::Pause { id } => client.steer_job(&id, "pause").await?,
-        JobCommand::Resume { id } => client.steer_job(&id, "resume").await?,
+        JobCommand::Resume { id, yes } => {
+            if id == "lifecycle" && !yes {
+                crate::terminal::confirm_irreversible(
+                    "The rules of all restored buckets will remove all that has become due.",
+                )?;
+            }
+            client.steer_job(&id, "resume").await?
+        }
         JobCommand::Cancel { id } => client.steer_job(&id, "cancel").await?,
         JobCommand::Watch { id } => {
             let job = with_failed_tasks(client, watch(client, client.job(&id).await?).await?).await;

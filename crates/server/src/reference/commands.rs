@@ -20,7 +20,7 @@ All commands of `esker`. `cargo xtask docs` writes this page from the program's 
   Prompts, progress and errors go to standard error. A command that fails prints a document only if it has a result, such as
   the keys that an undo skipped. Later releases only add members. Every command takes it, except `server`,
   `completions` and `bench`, whose `--json` names a file.
-- **`--yes`** skips the confirmation, and is required without a terminal, except by `user remove`.
+- **`--yes`** skips the confirmation, and is required without a terminal, except by [these commands](protection.md#commands-that-ask-first).
   **`--detach`** returns once a job has started.
 - **Exit codes** are 0 done, 1 refused or failed, 2 wrong usage, 3 no answer. `esker admin` adds 4 for a wrong secret or
   cluster, and 5 for an unknown node. Commands that differ say so in their help.
