@@ -78,7 +78,7 @@ async fn versions_are_walked_through_the_load_balancer_and_outlive_the_container
 }
 
 #[test]
-#[ignore = "only with --long: pods crashes a container, and restarts takes each from the load balancer"]
+#[ignore = "only with --long: faults::kills kills each node in turn"]
 fn a_node_that_is_killed_is_not_missed_and_heals_by_itself() {
     let project = cluster();
     let traffic = Traffic::start(&project.published("lb"));

@@ -70,6 +70,7 @@ async fn a_container_with_four_disks_codes_a_large_object_and_serves_it_without_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the test above has several disks in a container"]
 async fn pods_with_two_disks_each_code_a_large_object_and_are_not_dropped_undrained() {
     let values = |nodes: &[&'static str]| {
         let disks = ["storage.disks=2", "storage.nodePerDisk=true", "settings.allow_shared_device=true"];

@@ -35,6 +35,7 @@ async fn the_default_values_give_a_node_with_keys_of_its_own_that_serves_the_fir
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: upgrades::rolling and faults::growth do this without containers"]
 async fn three_nodes_are_upgraded_one_by_one_and_a_fourth_comes_and_goes() {
     let begun = Instant::now();
     let mut release = Release::install(Keys::Given, &["nodes=3"]).await;

@@ -6,6 +6,7 @@ use e2e::report::note;
 use std::time::Instant;
 
 #[test]
+#[ignore = "only with --long: upgrades::rolling restarts each node under load"]
 fn a_rolling_restart_is_not_noticed_by_clients_that_retry() {
     let project = cluster();
     let traffic = Traffic::start(&project.published("lb"));

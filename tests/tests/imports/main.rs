@@ -26,12 +26,14 @@ fn the_commands_of_the_guide_move_a_store() {
 }
 
 #[test]
+#[ignore = "only with --long: kills imports a history from MinIO"]
 fn seaweedfs_is_imported_with_its_history() {
     script_passes(&Server::start(), "import_seaweedfs.py", &[]);
 }
 
 // changes 28 to 31
 #[test]
+#[ignore = "only with --long: kills replicates to MinIO"]
 fn replication_reaches_minio_seaweedfs_and_another_esker() {
     let ring = format!("first = {}\n", base64(&bytes(1, 32)));
     // The script poses as a proxy with TLS, which SSE-C needs.

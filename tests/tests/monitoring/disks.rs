@@ -20,6 +20,7 @@ const FULL: usize = 2;
 const FAILING: usize = 1;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: rules tests these alerts on given series"]
 async fn a_cluster_whose_disks_are_full_slow_and_damaged_is_told_of_each() {
     let root = scratch_dir();
     let small = SmallDisk::of_node(root.path(), FULL);

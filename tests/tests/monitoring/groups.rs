@@ -12,6 +12,7 @@ use e2e::sdk;
 
 // scale 6
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: rules tests these alerts on given series"]
 async fn a_further_group_that_is_in_trouble_raises_its_own_alerts() {
     let mut watched = Watched::start(Options::nodes(3), OF_GROUPS).await;
     // With one voter each, three nodes suffice for a group that shares none with group 0.

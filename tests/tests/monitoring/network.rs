@@ -14,6 +14,7 @@ const REQUESTS: usize = 11;
 const MARKERS: usize = 1_000;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: rules tests these alerts on given series"]
 async fn a_cluster_whose_nodes_are_cut_off_in_turn_is_told_of_by_what_fails_and_what_is_late() {
     let mut watched = Watched::start(Options::nodes(3).namespaces(), OF_THE_NETWORK).await;
     let leader = watched.leader();
