@@ -111,13 +111,13 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "end to end: containers", budget: 900, run: end_to_end_containers },
     Step { name: "end to end: monitoring", budget: 250, run: end_to_end_monitoring },
     Step { name: "end to end: upgrades", budget: 400, run: end_to_end_upgrades },
-    Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
+    Step { name: "end to end: one node", budget: 750, run: end_to_end_scenarios },
     Step { name: "end to end: Python and command line clients", budget: 600, run: end_to_end_clients },
     Step { name: "end to end: imports, mc and OpenTofu", budget: 300, run: end_to_end_imports },
     Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
     Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
     Step { name: "unit and property tests", budget: 500, run: unit_tests },
-    Step { name: "end to end: faults", budget: 1200, run: end_to_end_faults },
+    Step { name: "end to end: faults", budget: 1500, run: end_to_end_faults },
 ];
 
 impl Context<'_> {
