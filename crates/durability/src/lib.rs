@@ -7,9 +7,9 @@
 //! between any two steps leaves at worst data that nothing refers to, which is found and collected; never a
 //! version that points at nothing.
 //!
-//! `tests/protocol` holds the whole protocol as one state machine, checks it in every reachable state, and
-//! takes away each rule in turn to see that it is needed; `tests/moves` does the same for moves of placement groups,
-//! and `tests/stripes` for erasure coding.
+//! `tests/durability/protocol` holds the whole protocol as one state machine, checks it in every reachable state, and
+//! takes away each rule in turn to see that it is needed; `tests/durability/moves` does the same for moves of placement groups,
+//! and `tests/durability/stripes` for erasure coding.
 //!
 //! **Architecture Invariant:** nothing here does IO, waits, or knows the time: callers report events and carry
 //! out decisions.

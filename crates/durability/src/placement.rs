@@ -3,7 +3,7 @@
 //! A move is safe because any two majorities share a node. A blob counts as written once a majority of the replicas has
 //! it and, during a move, a majority of the target too. A move copies only from replicas that have acknowledged its epoch,
 //! and from so many of them that every majority includes one. So it finds every blob written before, and no later write
-//! can bypass it. `tests/moves` checks this in every state of small clusters. The index's `PlacementState` says how many
+//! can bypass it. `tests/durability/moves` checks this in every state of small clusters. The index's `PlacementState` says how many
 //! replicas that takes, and which nodes have to copy before the move may end.
 
 use esker_types::{NodeId, majority};

@@ -1,8 +1,8 @@
 //! Everything that exists at one moment: rows, disks, timers, and how far each actor has come.
 
-use crate::group::{Command, Group};
-use crate::ids::{BLOBS, Ids, REQUESTS};
-use crate::timers::{Timer, Timers};
+use super::group::{Command, Group};
+use super::ids::{BLOBS, Ids, REQUESTS};
+use super::timers::{Timer, Timers};
 
 /// A stripe's nodes and a spare one.
 pub(crate) const NODES_MAX: usize = 4;
@@ -29,7 +29,7 @@ pub(crate) struct Request {
     pub(crate) phase: Phase,
 }
 
-/// The replicas of a blob, taken together. They are as redundant as a stripe, and their failures are left to `tests/moves`.
+/// The replicas of a blob, taken together. They are as redundant as a stripe, and their failures are left to `tests/durability/moves`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Replicas {
     #[default]

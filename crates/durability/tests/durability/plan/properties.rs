@@ -1,6 +1,6 @@
 //! What holds of every plan, for clusters of all shapes.
 
-use crate::cluster::{Cluster, node};
+use super::cluster::{Cluster, node};
 use esker_durability::{Domain, Eligibility, PlanNode};
 use esker_types::NodeId;
 use proptest::prelude::*;

@@ -4,7 +4,7 @@
 //! A message that was sent may arrive at any later time, any number of times, or never: what was sent is a set
 //! that only grows. A crash is an actor that does nothing more, which every path of the others includes.
 
-use crate::rules::{Broken, Command, Condition, DATA, Group, Outcome, PARTS, Rules, Time};
+use super::rules::{Broken, Command, Condition, DATA, Group, Outcome, PARTS, Rules, Time};
 use stateright::{Model, Property};
 
 /// Which actors there are, and the constants.
@@ -311,6 +311,6 @@ impl Model for World {
     }
 
     fn properties(&self) -> Vec<Property<World>> {
-        crate::properties::all()
+        super::properties::all()
     }
 }

@@ -3,11 +3,11 @@
 //! A crash or a stall is an actor that does nothing more, or nothing for a while, which every path of the others includes.
 //! Codes have one parity shard, and a disk fails only when the last failure is repaired: the most that they promise.
 
-use crate::broken::Broken;
-use crate::ids::Ids;
-use crate::state::{Replicas, State, Wrong};
-use crate::timers::Timer;
-use crate::{upkeep, writers};
+use super::broken::Broken;
+use super::ids::Ids;
+use super::state::{Replicas, State, Wrong};
+use super::timers::Timer;
+use super::{upkeep, writers};
 use esker_durability::stripe::Code;
 use stateright::{Model, Property};
 
@@ -136,6 +136,6 @@ impl Model for World {
     }
 
     fn properties(&self) -> Vec<Property<World>> {
-        crate::properties::all()
+        super::properties::all()
     }
 }

@@ -1,6 +1,6 @@
 //! What must hold in every state, and what must happen in some.
 
-use crate::world::{Pull, Put, State, Sweep, World};
+use super::world::{Pull, Put, State, Sweep, World};
 use stateright::Property;
 
 pub(crate) const NO_BLOB_IS_LOST: &str = "a blob whose version is committed is on a member of its group";

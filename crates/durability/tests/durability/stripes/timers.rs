@@ -1,9 +1,9 @@
 //! Time, without a clock.
 //!
 //! Every period in the rules is the longest lifetime of a command, 60 s. Periods of one length end in the order in which
-//! they began, so that order is all there is to know about time. All clocks agree here; `tests/protocol` has ones that don't.
+//! they began, so that order is all there is to know about time. All clocks agree here; `tests/durability/protocol` has ones that don't.
 
-use crate::ids::Ids;
+use super::ids::Ids;
 
 /// A period that has not ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,8 +1,8 @@
 //! What must hold in every state, and what must happen in some: a model in which nothing happens proves
 //! nothing.
 
-use crate::rules::{Command, Outcome, Row};
-use crate::world::{State, World, Wrong};
+use super::rules::{Command, Outcome, Row};
+use super::world::{State, World, Wrong};
 use stateright::Property;
 
 pub(crate) const NO_MISSING_BLOB: &str = "no version points to a missing blob";

@@ -1,6 +1,6 @@
 //! What holds for any cluster and code.
 
-use crate::cluster::{Store, at, nodes};
+use super::cluster::{Store, at, nodes};
 use esker_durability::stripe::{Code, NodeStatus, StripeNode, Topology};
 use esker_types::NodeId;
 use proptest::prelude::*;

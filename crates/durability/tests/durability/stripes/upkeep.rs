@@ -1,10 +1,10 @@
 //! Everything that happens to stored data: deletion, collection, sweeps, failures, walks and drains.
 
-use crate::broken::Broken;
-use crate::ids::Ids;
-use crate::state::{DRAINED, NODES_MAX, Replicas, State};
-use crate::timers::{Timer, Timers};
-use crate::world::World;
+use super::broken::Broken;
+use super::ids::Ids;
+use super::state::{DRAINED, NODES_MAX, Replicas, State};
+use super::timers::{Timer, Timers};
+use super::world::World;
 
 /// A step of a client, the collector, a storage node or the operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

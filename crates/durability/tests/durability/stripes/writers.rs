@@ -1,11 +1,11 @@
 //! Those who write shards and propose them: workers, and the gateway of an upload. Their view of the nodes is as old as can be.
 
-use crate::broken::Broken;
-use crate::group::{Command, Kind};
-use crate::ids::{BLOBS, Ids};
-use crate::state::{DRAINED, Phase, Replicas, Request, State, Wrong};
-use crate::timers::Timer;
-use crate::world::{Start, World};
+use super::broken::Broken;
+use super::group::{Command, Kind};
+use super::ids::{BLOBS, Ids};
+use super::state::{DRAINED, Phase, Replicas, Request, State, Wrong};
+use super::timers::Timer;
+use super::world::{Start, World};
 
 /// A step of a writer, or the arrival of its command. Plain numbers are requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

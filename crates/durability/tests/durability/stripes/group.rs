@@ -1,9 +1,9 @@
 //! The rows of the data's Raft group, and what commands do to them. Holding, discarding, condemning and reclaiming are those
 //! of `index/src/apply/data.rs`, with staged data and stripe rows added.
 
-use crate::broken::Broken;
-use crate::ids::{BLOBS, Ids};
-use crate::world::World;
+use super::broken::Broken;
+use super::ids::{BLOBS, Ids};
+use super::world::World;
 
 /// What a command with a stripe is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

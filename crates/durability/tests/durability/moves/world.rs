@@ -4,7 +4,7 @@
 //! Whoever does something may stop before it, for ever: that is an actor that does nothing more, which every path of the
 //! others includes. Messages between nodes are late in the same way.
 
-use crate::nodes::Nodes;
+use super::nodes::Nodes;
 use stateright::{Model, Property};
 
 /// More nodes than any world has.
@@ -415,6 +415,6 @@ impl Model for World {
     }
 
     fn properties(&self) -> Vec<Property<World>> {
-        crate::properties::all()
+        super::properties::all()
     }
 }

@@ -1,11 +1,11 @@
 //! What must hold in every state, and what must happen in some.
 
-use crate::group::{Command, Kind};
-use crate::ids::{BLOBS, Ids, REQUESTS};
-use crate::state::{DRAINED, Phase, Replicas, State, Wrong};
-use crate::timers::Timer;
-use crate::upkeep;
-use crate::world::World;
+use super::group::{Command, Kind};
+use super::ids::{BLOBS, Ids, REQUESTS};
+use super::state::{DRAINED, Phase, Replicas, State, Wrong};
+use super::timers::Timer;
+use super::upkeep;
+use super::world::World;
 use stateright::Property;
 
 pub(crate) const NO_BLOB_IS_LOST: &str = "a blob in use has its replicas or k shards";

@@ -1,0 +1,11 @@
+//! When data is durable, where it goes, and when it may be deleted.
+
+mod collect;
+mod moves;
+mod placement;
+mod plan;
+mod protocol;
+mod read;
+mod session;
+mod stripe_placement;
+mod stripes;
