@@ -17,6 +17,7 @@ mod docs;
 mod faults;
 mod fuzz;
 mod helm;
+mod parts;
 mod process;
 mod report;
 mod runner;
@@ -49,6 +50,8 @@ enum Task {
     Check(check::CheckArgs),
     /// Runs every check and test; changes nothing in the repository
     Verify(VerifyArgs),
+    /// Lists the parts of `verify --long`, and the commit at which each last passed on this machine.
+    Parts,
     /// Checks the rules that no compiler or linter knows.
     Tidy,
     /// Writes what follows from the code: the pages of settings and metrics, and the code of `proto/`.
@@ -72,10 +75,10 @@ struct VerifyArgs {
     /// Go on after a failed step and sum up at the end.
     #[arg(long)]
     keep_going: bool,
-    /// Add kill loops, thousands of seeds and objects of gigabytes, and print what the tests measured.
+    /// Add all third-party programs, kill loops, thousands of seeds and objects of gigabytes, and print what the tests measured.
     #[arg(long)]
     long: bool,
-    /// Run only the steps whose name contains this text; may be repeated.
+    /// Run only the steps or parts whose name contains this text; may be repeated.
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
     /// Leave out the steps whose name contains this text; may be repeated.
@@ -116,6 +119,10 @@ fn run(task: Task) -> Result<(), TaskError> {
             runner::verify(&workspace, &options)
         }
         Task::Check(args) => check::check(&workspace, &args),
+        Task::Parts => {
+            verified::list();
+            Ok(())
+        }
         Task::Tidy => tidy::check(&workspace),
         Task::Docs => docs::write(&workspace),
         Task::Fuzz(args) => fuzz::build_and_run(&workspace, &args),

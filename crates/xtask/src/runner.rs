@@ -1,8 +1,9 @@
 //! Runs the steps of `verify`: what runs, how long it takes, what is skipped and why.
 
+use crate::parts::Part;
 use crate::process::TaskError;
 use crate::report::Report;
-use crate::steps::{self, Step};
+use crate::steps;
 use crate::verified;
 use crate::workspace::Workspace;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -70,6 +71,20 @@ pub(crate) enum Ending {
     Failed(String),
 }
 
+/// A line of the summary.
+struct Outcome {
+    name: String,
+    ending: Ending,
+    took: Duration,
+    budget: Duration,
+}
+
+impl Outcome {
+    fn untimed(name: &str, ending: Ending) -> Outcome {
+        Outcome { name: name.to_owned(), ending, took: Duration::ZERO, budget: Duration::ZERO }
+    }
+}
+
 /// Runs all steps. The error names the steps that failed.
 pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), TaskError> {
     let before = workspace.changes()?;
@@ -80,17 +95,18 @@ pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), Tas
         length: options.length,
         report: report.path(),
         is_whole,
+        revision: verified::revision(workspace)?,
         programs: steps::Compiled::default(),
         everything: steps::Compiled::default(),
     };
-    let named = |texts: &[String], step: &Step| texts.iter().any(|text| step.name.contains(text.as_str()));
-    let chosen = |step: &&Step| {
-        (options.only.is_empty() || named(&options.only, step)) && !named(&options.without, step)
+    let named = |texts: &[String], part: &Part| texts.iter().any(|text| part.name().contains(text.as_str()));
+    let chosen = |part: &Part| {
+        (options.only.is_empty() || named(&options.only, part)) && !named(&options.without, part)
     };
     let start = Instant::now();
-    let chosen: Vec<&Step> = steps::STEPS.iter().filter(chosen).collect();
+    let chosen: Vec<Part> = Part::all(options.length).into_iter().filter(chosen).collect();
     let has_failed = AtomicBool::new(false);
-    let run = |lane: &[&Step]| run_lane(lane, &context, options, &has_failed);
+    let run = |lane: &[Part]| run_lane(lane, &context, options, &has_failed);
     let [first, background, foreground] = lanes(&chosen, options.length);
     let mut endings = run(&first);
     std::thread::scope(|scope| {
@@ -100,41 +116,46 @@ pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), Tas
     });
     if workspace.changes()? != before {
         let found = Ending::Failed("the steps changed files of the repository: see `git status`".to_owned());
-        endings.push(("the repository is as it was", found, Duration::ZERO));
+        endings.push(Outcome::untimed("the repository is as it was", found));
     }
     report.finish()?;
-    let budget: u64 = first.iter().chain(&foreground).map(|step| step.budget).sum();
+    let budget: u64 = first.iter().chain(&foreground).map(|part| part.budget.as_secs()).sum();
     println!("\n{}{:>9} of {budget:>4}  total", summary(&endings), seconds(start.elapsed()));
     conclusion(&endings)?;
-    if is_whole && endings.iter().all(|(_, ending, _)| *ending == Ending::Passed) {
-        verified::note(workspace, start.elapsed())?;
+    if is_whole && endings.iter().all(|outcome| outcome.ending == Ending::Passed) {
+        verified::note(None, &context.revision, start.elapsed())?;
     }
     Ok(())
 }
 
 /// The steps that run first, and then two lanes that run side by side. A long run measures, so its steps all run alone.
-fn lanes<'a>(chosen: &[&'a Step], length: Length) -> [Vec<&'a Step>; 3] {
-    let is_background = |step: &&Step| length == Length::Short && steps::BACKGROUND.contains(&step.name);
+fn lanes(chosen: &[Part], length: Length) -> [Vec<Part>; 3] {
+    let is_background = |part: &Part| length == Length::Short && steps::BACKGROUND.contains(&part.step.name);
     let (first, rest) = chosen.split_at(chosen.iter().position(is_background).unwrap_or(chosen.len()));
     let (background, foreground) = rest.iter().copied().partition(is_background);
     [first.to_vec(), background, foreground]
 }
 
-/// Runs steps one after another. Returns their names, endings and times.
+/// Runs steps one after another.
 fn run_lane(
-    lane: &[&Step],
+    lane: &[Part],
     context: &steps::Context<'_>,
     options: &Options,
     has_failed: &AtomicBool,
-) -> Vec<(&'static str, Ending, Duration)> {
+) -> Vec<Outcome> {
     let goes_on = || options.after_failure == AfterFailure::GoOn || !has_failed.load(Ordering::Relaxed);
-    let run = |step: &&Step| {
-        println!("\n=== {}", step.name);
+    let run = |part: &Part| {
+        let name = part.name();
+        println!("\n=== {name}");
         let start = Instant::now();
-        let ending = ending_of((step.run)(context, Duration::from_secs(step.budget)), options.strictness);
-        println!("=== {}: {} in {}", step.name, verdict(&ending), seconds(start.elapsed()));
+        let result = (part.step.run)(context, *part).and_then(|()| match options.length {
+            Length::Short => Ok(()),
+            Length::Long => verified::note(Some(part), &context.revision, start.elapsed()),
+        });
+        let ending = ending_of(result, options.strictness);
+        println!("=== {name}: {} in {}", verdict(&ending), seconds(start.elapsed()));
         has_failed.fetch_or(matches!(ending, Ending::Failed(_)), Ordering::Relaxed);
-        (step.name, ending, start.elapsed())
+        Outcome { name, ending, took: start.elapsed(), budget: part.budget }
     };
     lane.iter().take_while(|_| goes_on()).map(run).collect()
 }
@@ -150,20 +171,19 @@ pub(crate) fn ending_of(result: Result<(), TaskError>, strictness: Strictness) -
     }
 }
 
-fn conclusion(endings: &[(&str, Ending, Duration)]) -> Result<(), TaskError> {
-    let failed = endings.iter().filter(|(_, ending, _)| matches!(ending, Ending::Failed(_)));
-    let names: Vec<&str> = failed.map(|(name, _, _)| *name).collect();
+fn conclusion(endings: &[Outcome]) -> Result<(), TaskError> {
+    let failed = endings.iter().filter(|outcome| matches!(outcome.ending, Ending::Failed(_)));
+    let names: Vec<&str> = failed.map(|outcome| outcome.name.as_str()).collect();
     if endings.is_empty() {
-        return Err(TaskError::Check("no step has such a name".to_owned()));
+        return Err(TaskError::Check("no step has such a name; some run only with --long".to_owned()));
     }
     if names.is_empty() { Ok(()) } else { Err(TaskError::Check(format!("failed: {}", names.join(", ")))) }
 }
 
 /// One line per step: how long it took, and its budget in seconds.
-fn summary(endings: &[(&str, Ending, Duration)]) -> String {
-    let line = |(name, ending, time): &(&str, Ending, Duration)| {
-        let budget = steps::STEPS.iter().find(|step| step.name == *name).map_or(0, |step| step.budget);
-        format!("{:>9} of {budget:>4}  {name}: {}\n", seconds(*time), verdict(ending))
+fn summary(endings: &[Outcome]) -> String {
+    let line = |Outcome { name, ending, took, budget }: &Outcome| {
+        format!("{:>9} of {:>4}  {name}: {}\n", seconds(*took), budget.as_secs(), verdict(ending))
     };
     endings.iter().map(line).collect()
 }
@@ -202,31 +222,33 @@ mod tests {
 
     #[test]
     fn only_a_short_run_computes_beside_its_end_to_end_steps() {
-        let all: Vec<&Step> = steps::STEPS.iter().collect();
-        let names =
-            |length| lanes(&all, length).map(|lane| lane.iter().map(|step| step.name).collect::<Vec<_>>());
+        let names = |length| {
+            lanes(&Part::all(length), length)
+                .map(|lane| lane.iter().map(|part| part.step.name).collect::<Vec<_>>())
+        };
         let [first, background, foreground] = names(Length::Short);
         assert!(first.contains(&"compilation of programs"));
         assert_eq!(background, steps::BACKGROUND);
         let is_timed = |name: &&str| name.starts_with("end to end") || name.starts_with("unit");
         assert!(foreground.iter().all(is_timed), "{foreground:?}");
-        assert_eq!(first.len() + background.len() + foreground.len(), all.len());
-        assert_eq!(names(Length::Long).map(|lane| lane.len()), [all.len(), 0, 0]);
+        assert_eq!(first.len() + background.len() + foreground.len(), Part::all(Length::Short).len());
+        assert_eq!(names(Length::Long).map(|lane| lane.len()), [Part::all(Length::Long).len(), 0, 0]);
     }
 
     #[test]
     fn one_failure_fails_the_whole_and_a_skip_does_not() {
-        let skipped = ("a", Ending::Skipped("x".to_owned()), Duration::ZERO);
-        let failed = ("b", Ending::Failed("y".to_owned()), Duration::ZERO);
+        let skipped = Outcome::untimed("a", Ending::Skipped("x".to_owned()));
+        let failed = Outcome::untimed("b", Ending::Failed("y".to_owned()));
         assert!(conclusion(&[]).is_err());
-        assert!(conclusion(&[("c", Ending::Passed, Duration::ZERO)]).is_ok());
+        assert!(conclusion(&[Outcome::untimed("c", Ending::Passed)]).is_ok());
         assert!(conclusion(std::slice::from_ref(&skipped)).is_ok());
         assert_eq!(conclusion(&[skipped, failed]).unwrap_err().to_string(), "failed: b");
     }
 
     #[test]
     fn the_summary_says_what_was_skipped_and_why() {
-        let endings = [("e2e", Ending::Skipped("no python3".to_owned()), Duration::from_millis(1500))];
+        let skipped = Outcome::untimed("e2e", Ending::Skipped("no python3".to_owned()));
+        let endings = [Outcome { took: Duration::from_millis(1500), ..skipped }];
         assert_eq!(summary(&endings), "    1.5 s of    0  e2e: SKIPPED: no python3\n");
     }
 }

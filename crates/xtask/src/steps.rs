@@ -4,16 +4,16 @@
 //! call is `--locked`, so that `Cargo.lock` stays as it is.
 
 use crate::build::{self, Build};
+use crate::parts::Part;
 use crate::process::{TaskError, niced, run, works};
 use crate::runner::Length;
-use crate::supervise::{Limits, supervise};
+use crate::supervise::{Limits, listed, supervise};
 use crate::test_programs::{self, Priority, TestProgram};
 use crate::workspace::Workspace;
 use crate::{cluster, containers, fuzz, helm, rustdoc, shared, tidy, venv};
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, OnceLock, PoisonError};
-use std::time::Duration;
 
 /// The module of the scenarios that need network namespaces.
 const PARTITIONS: &str = "partitions::";
@@ -41,11 +41,15 @@ const PURE: [&str; 10] = [
     "esker-types",
 ];
 
-/// The modules of the clients that come from conda-forge, like the sources of imports, and run in their step.
+/// The modules of the clients that come from conda-forge, and have a step of their own.
 const MC: &str = "mc::";
 const OPENTOFU: &str = "opentofu::";
-/// The test that needs the AWS provider, which takes more than a minute of processor time just to start a few times.
-const PROVIDER: &str = "opentofu::the_provider";
+
+/// What a short run tests with other people's programs: each main program once, and the table of what a Deny covers.
+const CLIENTS_SAMPLE: [&str; 4] =
+    ["aws_cli_2::", "boto3::boto3_sends_trailers", "browser::console_uploads_deletes", "denials::"];
+const CONTAINERS_SAMPLE: [&str; 2] = ["cluster::versions_are_walked", "chart::the_plain_manifests"];
+const IMPORTS_SAMPLE: [&str; 1] = ["the_commands_of_the_guide"];
 
 /// What a step may know.
 pub(crate) struct Context<'a> {
@@ -57,6 +61,8 @@ pub(crate) struct Context<'a> {
     pub(crate) report: Option<&'a Path>,
     /// Whether all steps run.
     pub(crate) is_whole: bool,
+    /// The commit under test.
+    pub(crate) revision: String,
     /// The programs and the end-to-end tests.
     pub(crate) programs: Compiled,
     /// The same, and all other tests.
@@ -85,45 +91,64 @@ impl Compiled {
 pub(crate) struct Step {
     /// What it proves, in a few words.
     pub(crate) name: &'static str,
-    /// How many seconds it may take on two slow cores (2.0 GHz) that compiled nothing before. Test programs of the end-to-end steps
-    /// are ended after this time; the other steps only show it.
-    pub(crate) budget: u64,
+    /// How many seconds it may take in a short run, on two slow cores (2.0 GHz) that compiled nothing before. Test programs of the
+    /// end-to-end steps are ended after this time; the other steps only show it. None if only a long run has this step.
+    pub(crate) budget: Option<u64>,
+    /// How many parts it has in a long run. With more than one, `run` must keep to its part's share.
+    pub(crate) long_parts: usize,
     /// Runs it. [`TaskError::Missing`] if this machine lacks a tool for it.
-    pub(crate) run: fn(&Context<'_>, Duration) -> Result<(), TaskError>,
+    pub(crate) run: Run,
+}
+
+type Run = fn(&Context<'_>, Part) -> Result<(), TaskError>;
+
+const fn step(name: &'static str, budget: Option<u64>, long_parts: usize, run: Run) -> Step {
+    Step { name, budget, long_parts, run }
 }
 
 /// All steps. The end-to-end steps that wait most come first, since they leave the most time to compiling the other tests.
 pub(crate) const STEPS: &[Step] = &[
-    Step { name: "formatting", budget: 10, run: formatting },
-    Step { name: "tidy rules", budget: 10, run: |context, _| tidy::check(context.workspace) },
-    Step { name: "shared dependencies", budget: 20, run: |context, _| shared::check(context.workspace) },
-    Step { name: "compilation of programs", budget: 1200, run: |context, _| context.build().map(drop) },
-    Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
-    Step {
-        name: "compilation of tests, and clippy",
-        budget: 3000,
-        run: |context, _| context.everything()?.without_warnings(),
-    },
-    Step { name: "simulation", budget: 1200, run: simulation },
-    Step { name: "tests of pure crates", budget: 2400, run: pure_tests },
-    Step { name: "documentation", budget: 900, run: documentation },
-    Step { name: "end to end: long waits", budget: 600, run: end_to_end_waits },
-    Step { name: "end to end: containers", budget: 900, run: end_to_end_containers },
-    Step { name: "end to end: monitoring", budget: 250, run: end_to_end_monitoring },
-    Step { name: "end to end: upgrades", budget: 400, run: end_to_end_upgrades },
-    Step { name: "end to end: one node", budget: 750, run: end_to_end_scenarios },
-    Step { name: "end to end: Python and command line clients", budget: 600, run: end_to_end_clients },
-    Step { name: "end to end: imports, mc and OpenTofu", budget: 300, run: end_to_end_imports },
-    Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
-    Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
-    Step { name: "unit and property tests", budget: 500, run: unit_tests },
-    Step { name: "end to end: faults", budget: 1500, run: end_to_end_faults },
+    step("formatting", Some(10), 1, formatting),
+    step("tidy rules", Some(10), 1, |context, _| tidy::check(context.workspace)),
+    step("shared dependencies", Some(20), 1, |context, _| shared::check(context.workspace)),
+    step("compilation of programs", Some(1200), 1, |context, _| context.build().map(drop)),
+    step("fuzzing, briefly", Some(50), 1, fuzzing),
+    step("compilation of tests, and clippy", Some(3000), 1, |context, _| {
+        context.everything()?.without_warnings()
+    }),
+    step("simulation", Some(1200), 20, simulation),
+    step("tests of pure crates", Some(2400), 3, pure_tests),
+    step("documentation", Some(900), 1, documentation),
+    step("end to end: long waits", Some(600), 1, end_to_end_waits),
+    step("end to end: containers", Some(900), 1, end_to_end_containers),
+    step("end to end: monitoring", None, 1, end_to_end_monitoring),
+    step("end to end: upgrades", Some(400), 1, end_to_end_upgrades),
+    step("end to end: one node", Some(750), 3, end_to_end_scenarios),
+    step("end to end: Python and command line clients", Some(600), 1, end_to_end_clients),
+    step("end to end: imports", Some(300), 1, end_to_end_imports),
+    step("end to end: mc and OpenTofu", None, 1, end_to_end_mc_and_opentofu),
+    step("end to end: partitions", Some(200), 1, end_to_end_partitions),
+    step("end to end: clusters", Some(900), 2, end_to_end_clusters),
+    step("end to end: faults", Some(1500), 6, end_to_end_faults),
+    step("unit and property tests", Some(500), 2, unit_tests),
 ];
 
 impl Context<'_> {
+    /// The filters that restrict a short run to these tests.
+    fn sample(&self, names: &[&'static str]) -> Vec<&'static str> {
+        match self.length {
+            Length::Short => names.to_vec(),
+            Length::Long => Vec::new(),
+        }
+    }
+
     /// Some of all test programs.
     fn tests(&self, is_wanted: impl Fn(&TestProgram) -> bool) -> Result<Vec<TestProgram>, TaskError> {
-        Ok(self.everything()?.tests.iter().filter(|program| is_wanted(program)).cloned().collect())
+        let mut programs = self.everything()?.tests.clone();
+        programs.retain(is_wanted);
+        // Cargo names them as they are finished, and all parts must see one order.
+        programs.sort_by_key(|program| (program.package.clone(), program.target.clone()));
+        Ok(programs)
     }
 
     /// The programs and the end-to-end tests; compiles them at the first call.
@@ -150,27 +175,27 @@ fn fetch_ahead(workspace: &Workspace) {
     let _ = containers::debian(workspace);
 }
 
-fn formatting(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
+fn formatting(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
     component(context, "fmt")?;
     run(&mut context.workspace.cargo(&["fmt", "--all", "--check"]))
 }
 
-fn unit_tests(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
+fn unit_tests(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let programs = context.tests(|program| match program.package.as_str() {
         "e2e" => program.target == "lib",
         package => !PURE.contains(&package),
     })?;
-    test_programs::run_all(programs, context.length, Priority::Normal)
+    test_programs::run_all(part.share(programs), context.length, Priority::Normal)
 }
 
-fn pure_tests(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+fn pure_tests(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let programs = context.tests(|program| PURE.contains(&program.package.as_str()))?;
-    test_programs::run_all(programs, context.length, Priority::Lowest(budget))
+    test_programs::run_all(part.share(programs), context.length, Priority::Lowest(part.budget))
 }
 
 /// Examples in the documentation, and that it can be made: its links lead somewhere. The programs' pages, which only developers
 /// make, take a check of every dependency.
-fn documentation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
+fn documentation(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
     rustdoc::check(context.workspace, context.build()?.program("esker-xtask")?, build::LINTS)?;
     if context.length == Length::Short {
         return Ok(());
@@ -180,24 +205,25 @@ fn documentation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
 }
 
 /// Simulated clusters in which things fail: a fixed number of seeds, so that the time does not depend on chance.
-fn simulation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
-    let seeds: &[&str] = match context.length {
-        Length::Short => &["--seeds", "0..14", "--coverage", "common"],
-        Length::Long => &["--seeds", "0..5000", "--coverage", "all"],
+fn simulation(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    let (seeds, coverage) = match context.length {
+        Length::Short => (0..14, "common"),
+        Length::Long => (part.seeds(5000), "all"),
     };
     let mut simulator = Command::new(context.build()?.program("esker-sim")?);
-    simulator.current_dir(context.workspace.root()).args(["--jobs", "2"]).args(seeds);
+    simulator.current_dir(context.workspace.root()).args(["--jobs", "2"]);
+    simulator.args(["--seeds", &format!("{seeds:?}"), "--coverage", coverage]);
     run(&mut niced(&simulator))
 }
 
-fn fuzzing(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
+fn fuzzing(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
     fuzz::run(context.workspace, context.build()?.program("driver")?, &fuzz::FuzzArgs::brief())
 }
 
 /// Garbage collection, reclamation of space, and a backup that stalls.
-fn end_to_end_waits(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+fn end_to_end_waits(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let run_only = |target: &str, threads: &str, names: [&str; 2]| {
-        end_to_end(context, budget, target, &[threads, names[0], names[1]], &[])
+        end_to_end(context, part, target, &[threads, names[0], names[1]], &[])
     };
     std::thread::scope(|scope| {
         let faults = scope.spawn(|| run_only("test faults", "--test-threads=1", WAITING_FAULTS));
@@ -211,46 +237,46 @@ fn skipping(names: &[&'static str]) -> Vec<&'static str> {
     names.iter().flat_map(|name| ["--skip", *name]).collect()
 }
 
-fn end_to_end_scenarios(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    end_to_end(context, budget, "test scenarios", &skipping(&WAITING_SCENARIOS), &[])
+fn end_to_end_scenarios(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    end_to_end(context, part, "test scenarios", &skipping(&WAITING_SCENARIOS), &[])
 }
 
 /// Several processes. What needs to cut nodes off is told by its name, and runs in the step for partitions.
-fn end_to_end_clusters(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    end_to_end(context, budget, "test cluster", &["--skip", PARTITIONS], &[])
+fn end_to_end_clusters(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    end_to_end(context, part, "test cluster", &["--skip", PARTITIONS], &[])
 }
 
 /// Data of releases and, if `ESKER_RELEASED` names them, released binaries. `--nocapture` lets the tests say which they lacked.
-fn end_to_end_upgrades(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    end_to_end(context, budget, "test upgrades", &["--test-threads=1", "--nocapture"], &[])
+fn end_to_end_upgrades(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    end_to_end(context, part, "test upgrades", &["--test-threads=1", "--nocapture"], &[])
 }
 
 /// Trials wait for elections and timeouts, so several run at a time. `cargo xtask faults` measures each of them alone.
-fn end_to_end_faults(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+fn end_to_end_faults(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let mut args = skipping(&WAITING_FAULTS);
     let threads = match context.length {
         Length::Short => "--test-threads=3",
         Length::Long => "--test-threads=2",
     };
     args.extend([threads, "--skip", PARTITIONS]);
-    end_to_end(context, budget, "test faults", &args, &[])
+    end_to_end(context, part, "test faults", &args, &[])
 }
 
-fn end_to_end_partitions(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+fn end_to_end_partitions(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     cluster::namespaces()?;
-    end_to_end(context, budget, "test cluster", &[PARTITIONS], &[])?;
-    end_to_end(context, budget, "test faults", &["--test-threads=2", PARTITIONS], &[])
+    end_to_end(context, part, "test cluster", &[PARTITIONS], &[])?;
+    end_to_end(context, part, "test faults", &["--test-threads=2", PARTITIONS], &[])
 }
 
 /// Alert rules and the dashboard, with Prometheus and clusters that fail.
-fn end_to_end_monitoring(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+fn end_to_end_monitoring(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     cluster::namespaces()?;
     need(&[
         ("prometheus", "--version", "prometheus"),
         ("promtool", "--version", "prometheus"),
         ("strace", "-V", "strace"),
     ])?;
-    end_to_end(context, budget, "test monitoring", &[], &[])
+    end_to_end(context, part, "test monitoring", &[], &[])
 }
 
 /// Looks for programs, each with an argument that makes it do nothing and with Debian's package.
@@ -263,15 +289,17 @@ fn need(tools: &[(&str, &str, &str)]) -> Result<(), TaskError> {
     }
 }
 
-fn end_to_end_clients(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    need(&[("restic", "version", "restic"), ("rclone", "version", "rclone")])?;
+fn end_to_end_clients(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     need(&[("chromium", "--version", "chromium"), ("chromedriver", "--version", "chromium-driver")])?;
-    need(&[("/usr/sbin/nats-server", "--version", "nats-server")])?;
-    // It has no argument that only shows its version.
-    if !Path::new("/usr/lib/rabbitmq/bin/rabbitmq-server").exists() {
-        return Err(TaskError::Missing(
-            "RabbitMQ is not installed (Debian's package rabbitmq-server)".to_owned(),
-        ));
+    if context.length == Length::Long {
+        need(&[("restic", "version", "restic"), ("rclone", "version", "rclone")])?;
+        need(&[("/usr/sbin/nats-server", "--version", "nats-server")])?;
+        // It has no argument that only shows its version.
+        if !Path::new("/usr/lib/rabbitmq/bin/rabbitmq-server").exists() {
+            return Err(TaskError::Missing(
+                "RabbitMQ is not installed (Debian's package rabbitmq-server)".to_owned(),
+            ));
+        }
     }
     if std::env::var_os("ESKER_AWS_CLI").is_none() {
         return Err(TaskError::Missing(
@@ -279,45 +307,46 @@ fn end_to_end_clients(context: &Context<'_>, budget: Duration) -> Result<(), Tas
         ));
     }
     let venv = venv::ensure(context.workspace)?;
-    end_to_end(
-        context,
-        budget,
-        "test clients",
-        &["--skip", MC, "--skip", OPENTOFU],
-        &[("ESKER_E2E_VENV", &venv)],
-    )
+    let args = [context.sample(&CLIENTS_SAMPLE), skipping(&[MC, OPENTOFU])].concat();
+    end_to_end(context, part, "test clients", &args, &[("ESKER_E2E_VENV", &venv)])
 }
 
-/// Imports from MinIO and SeaweedFS, and two clients that Debian does not have either.
-fn end_to_end_imports(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    let missing = |what: &str, package: &str| {
-        Err(TaskError::Missing(format!("{what} (conda-forge's package {package}; see docs/developing.md)")))
-    };
+/// As [`need`], for a program that Debian does not have.
+fn need_from_conda_forge(tool: &str, args: &[&str], package: &str) -> Result<(), TaskError> {
+    let missing =
+        format!("{tool} is not installed (conda-forge's package {package}; see docs/developing.md)");
+    works(tool, args).then_some(()).ok_or(TaskError::Missing(missing))
+}
+
+fn need_mc() -> Result<(), TaskError> {
     // Midnight Commander is called `mc`, too, and fails with these arguments.
-    let tools: [(&str, &[&str], &str); 4] = [
-        ("minio", &["--version"], "minio-server"),
-        ("mc", &["--json", "--version"], "minio-client"),
-        ("weed", &["version"], "seaweedfs"),
-        ("tofu", &["-version"], "opentofu"),
-    ];
-    if let Some((tool, _, package)) = tools.iter().find(|(tool, args, _)| !works(tool, args)) {
-        return missing(&format!("{tool} is not installed"), package);
+    need_from_conda_forge("mc", &["--json", "--version"], "minio-client")
+}
+
+/// Imports from MinIO and SeaweedFS, replication to them, and mirrors.
+fn end_to_end_imports(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    need_mc()?;
+    need_from_conda_forge("minio", &["--version"], "minio-server")?;
+    if context.length == Length::Long {
+        need_from_conda_forge("weed", &["version"], "seaweedfs")?;
     }
     let venv = venv::ensure(context.workspace)?;
-    let variables = [("ESKER_E2E_VENV", venv.as_path())];
-    end_to_end(context, budget, "test clients", &["--skip", PROVIDER, MC, OPENTOFU], &variables)?;
-    end_to_end(context, budget, "test imports", &["--test-threads=2"], &variables)?;
-    match (context.length, std::env::var_os("ESKER_AWS_PROVIDER")) {
-        (Length::Short, _) => Ok(()),
-        (Length::Long, Some(_)) => end_to_end(context, budget, "test clients", &[PROVIDER], &variables),
-        (Length::Long, None) => {
-            missing("the rest passed, but ESKER_AWS_PROVIDER is not set", "terraform-provider-aws")
-        }
+    let args = [context.sample(&IMPORTS_SAMPLE), vec!["--test-threads=2"]].concat();
+    end_to_end(context, part, "test imports", &args, &[("ESKER_E2E_VENV", &venv)])
+}
+
+fn end_to_end_mc_and_opentofu(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    need_mc()?;
+    need_from_conda_forge("tofu", &["-version"], "opentofu")?;
+    if std::env::var_os("ESKER_AWS_PROVIDER").is_none() {
+        return Err(TaskError::Missing("ESKER_AWS_PROVIDER is not set (see docs/developing.md)".to_owned()));
     }
+    let venv = venv::ensure(context.workspace)?;
+    end_to_end(context, part, "test clients", &[MC, OPENTOFU], &[("ESKER_E2E_VENV", &venv)])
 }
 
 /// The image, the Compose files and the Helm chart. They wait for health checks most of the time, so two run at once.
-fn end_to_end_containers(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+fn end_to_end_containers(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let venv = venv::ensure(context.workspace)?;
     let helm = helm::ensure(context.workspace, &venv)?;
     let images = containers::images(context.workspace, context.build()?.program("esker")?)?;
@@ -327,13 +356,14 @@ fn end_to_end_containers(context: &Context<'_>, budget: Duration) -> Result<(), 
         ("ESKER_IMAGE", Path::new(&images.esker)),
         ("HAPROXY_IMAGE", Path::new(&images.debian)),
     ];
-    end_to_end(context, budget, "test containers", &["--test-threads=2"], &variables)
+    let args = [context.sample(&CONTAINERS_SAMPLE), vec!["--test-threads=2"]].concat();
+    end_to_end(context, part, "test containers", &args, &variables)
 }
 
 /// Runs one program of the end-to-end tests against the binary that was built.
 fn end_to_end(
     context: &Context<'_>,
-    budget: Duration,
+    part: Part,
     target: &str,
     args: &[&str],
     variables: &[(&str, &Path)],
@@ -343,13 +373,15 @@ fn end_to_end(
     let program =
         program.ok_or_else(|| TaskError::Check(format!("the end-to-end tests have no {target}")))?;
     let mut command = program.command();
-    command.args(args).env("ESKER_BIN", build.program("esker")?);
+    // Each part gets its tests by name, in place of the filters.
+    let tests = part.share(selected(program, args)?);
+    let options = args.iter().filter(|arg| arg.starts_with("--") && **arg != "--skip");
+    command.args(options).arg("--exact").args(tests).env("ESKER_BIN", build.program("esker")?);
     command.envs(variables.iter().copied());
     let threads: Option<usize> =
         args.iter().find_map(|arg| arg.strip_prefix("--test-threads=")?.parse().ok());
-    let mut limits = Limits { time: Some(budget), threads: threads.unwrap_or_else(test_programs::cores) };
+    let limits = Limits { time: Some(part.budget), threads: threads.unwrap_or_else(test_programs::cores) };
     if context.length == Length::Long {
-        limits.time = None;
         command.env("ESKER_LONG", "1").arg("--include-ignored");
     }
     if let Some(report) = context.report {
@@ -371,6 +403,15 @@ fn end_to_end(
         return Err(TaskError::Check(format!("{target}: {why}")));
     }
     ended.not_run().map_or(Ok(()), |what| Err(TaskError::NotRun(format!("{what}; the rest passed"))))
+}
+
+/// The tests that these arguments select. A filter that matches nothing is an error, or a renamed test would drop out unnoticed.
+fn selected(program: &TestProgram, args: &[&str]) -> Result<Vec<String>, TaskError> {
+    let all = listed(&program.command());
+    match args.iter().find(|arg| !arg.starts_with("--") && !all.iter().any(|name| name.contains(**arg))) {
+        Some(filter) => Err(TaskError::Check(format!("{}: no test matches {filter}", program.target))),
+        None => Ok(listed(program.command().args(args))),
+    }
 }
 
 /// Fails as missing if the toolchain lacks a component.

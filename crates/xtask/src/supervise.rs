@@ -174,7 +174,7 @@ fn longest_first(ends: &[(String, Instant)], start: Instant, threads: usize) -> 
 }
 
 /// The tests that the same command would run.
-fn listed(command: &Command) -> Vec<String> {
+pub(crate) fn listed(command: &Command) -> Vec<String> {
     let mut list = Command::new(command.get_program());
     list.args(command.get_args()).args(["--list", "--format=terse"]);
     let names = output(&mut list).unwrap_or_default();
