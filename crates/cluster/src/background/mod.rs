@@ -20,7 +20,6 @@ mod orphans;
 mod passes;
 mod placement_tasks;
 mod pull;
-mod rate_limit;
 mod repair;
 mod report;
 mod settings;
@@ -46,10 +45,10 @@ use crate::stripe::StripeRows;
 use crate::telemetry::{self, Snapshot};
 use crate::topology_watch::ViewHandle;
 use counters::Counters;
+use esker_env::RateLimit;
 use esker_rpc::{Proposer, StripeWorker};
 use esker_types::{NodeId, PlacementGroup};
 use passes::Bookmark;
-use rate_limit::RateLimit;
 use report::Report;
 use std::fmt;
 use std::future::Future;
@@ -127,8 +126,8 @@ impl Background {
                 liveness: background.liveness(),
                 rows: StripeRows::new(proposer.clone()),
                 proposer,
-                rate_limit: RateLimit::new(settings.move_bytes_per_second),
-                coding_limit: RateLimit::new(settings.move_bytes_per_second),
+                rate_limit: RateLimit::new(settings.move_bytes_per_second.get()),
+                coding_limit: RateLimit::new(settings.move_bytes_per_second.get()),
                 yielding: Yielding::new(client_requests),
                 stripe_memory: Semaphore::new(worker::MEMORY_BYTES),
                 coding_bookmark: Bookmark::default(),

@@ -3,7 +3,6 @@
 use super::counters::Counters;
 use super::liveness::Liveness;
 use super::passes::Bookmark;
-use super::rate_limit::RateLimit;
 use super::report::Report;
 use super::settings::BackgroundSettings;
 use super::yielding::Yielding;
@@ -11,6 +10,7 @@ use crate::nodes::StorageNodes;
 use crate::stripe::StripeRows;
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
+use esker_env::RateLimit;
 use esker_rpc::{GroupFilter, ListOrder, Losses, Proposer, Storage, StorageError};
 use esker_types::{BlobId, FormatLevel, GroupId, NodeId, PlacementGroup};
 use std::collections::BTreeSet;

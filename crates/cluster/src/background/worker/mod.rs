@@ -26,7 +26,6 @@ use futures::StreamExt as _;
 use futures::future::{Either, join, join_all, select};
 use source::Shards;
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU64;
 use std::pin::pin;
 use tokio::sync::mpsc;
 
@@ -252,7 +251,7 @@ impl TaskContext {
             if is_in_run || (change.seen.is_none() && self.is_space_low()) {
                 return Ok(None);
             }
-            self.coding_limit.set_rate(NonZeroU64::new(settings.bytes_per_second).unwrap_or(NonZeroU64::MIN));
+            self.coding_limit.set_rate(settings.bytes_per_second);
             // At a low rate the wait is long, and must not outlast that rate.
             let changed = async {
                 while wake_up.view().is_some_and(|view| view.erasure().settings == settings) {
