@@ -15,6 +15,7 @@ mod credentials;
 pub mod documents;
 mod endpoint;
 mod error;
+pub mod format;
 mod grants;
 mod iam;
 pub mod lifecycle;

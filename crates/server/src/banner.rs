@@ -6,11 +6,11 @@
     reason = "this is the server's one place that talks to the terminal"
 )]
 
-use crate::disks::{DiskState, DiskStatus};
-use crate::key_ring::RingState;
-use crate::root::{Agreement, OwnKeys, Source};
-use crate::settings::RootKeys;
 use esker_cli::terminal::answer;
+use esker_node::disks::{DiskState, DiskStatus};
+use esker_node::key_ring::RingState;
+use esker_node::root::{Agreement, OwnKeys, Source};
+use esker_node::settings::RootKeys;
 use esker_storage::Origin;
 use esker_types::ClusterSettings;
 use std::io::{IsTerminal as _, Write};

@@ -1,9 +1,9 @@
 //! Serves the console's ports: probes and metrics from the start, and web pages once there is a gateway.
 
-use crate::open_stores::World;
 use crate::settings::Settings;
 use esker_console::{Components, Console, S3Address};
 use esker_gateway::{ConsoleContent, Limits, LocalClient, PageSlot, Ports, Probe, Scheme, serve_console};
+use esker_node::open_stores::World;
 use esker_tls::ServerTls;
 use esker_types::NodeRole;
 use std::net::SocketAddr;
@@ -29,7 +29,7 @@ pub(crate) struct ConsolePorts {
 
 impl ConsolePorts {
     pub(crate) fn new(settings: &Settings, probe: Arc<dyn Probe>, end: CancellationToken) -> ConsolePorts {
-        let has_pages = settings.pages.is_some() && settings.cluster.roles.has(NodeRole::Gateway);
+        let has_pages = settings.pages.is_some() && settings.node.cluster.roles.has(NodeRole::Gateway);
         let pages = has_pages.then(|| Arc::new(PageSlot::new(settings.trusted_proxies.clone())));
         ConsolePorts { probe, pages, end }
     }
@@ -73,7 +73,7 @@ impl ConsolePorts {
                 website_domain: settings.websites.domains.first().cloned(),
                 website_port: website_port.map(|port| (scheme, port)),
                 region: settings.region.clone(),
-                calendar: crate::clock::calendar(),
+                calendar: esker_node::clock::calendar(),
             },
         );
         slot.fill(Arc::new(console));

@@ -1,10 +1,10 @@
 //! What the operators' commands need of the server: its clock, and the files of a node on this machine.
 
 use crate::settings::Reached;
-use crate::{clock, node_network, root};
 use esker_cli::{ClusterCredentials, Host, SecretArgs};
 use esker_client::api::cluster::root_keys::MadeKeys;
 use esker_env::{OsDisk, OsRandom};
+use esker_node::{clock, node_network, root};
 use esker_storage::DataDir;
 use std::path::{Path, PathBuf};
 

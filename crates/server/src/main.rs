@@ -1,70 +1,34 @@
 //! The binary `esker`.
 
-mod address_book;
 mod audit_log;
-mod background;
-mod backup;
-mod backup_service;
-mod backup_suspects;
 mod banner;
-mod certificates;
-mod clock;
 mod console;
-mod control;
-mod damaged_index;
-mod damaged_log;
-mod damaged_marker;
-mod directory;
 mod disk_nodes;
-mod disks;
-mod diverged;
-mod first_code;
-mod forming;
 mod health;
 mod help;
 mod host;
-mod identity_key;
-mod index_scrub;
-mod key_ring;
 mod kubernetes;
-mod lost_fences;
 mod manual;
-mod metadata;
-mod metadata_client;
 mod mistaken_commands;
-mod node;
-mod node_network;
-mod open_stores;
-mod pending_services;
-mod probe;
+mod node_args;
 mod process_nodes;
-mod proposals;
 #[cfg(test)]
 mod reference;
-mod register;
-#[cfg(test)]
-mod register_tests;
-mod rejoin;
 mod restart;
-mod root;
 mod run;
 mod settings;
-mod stand_in;
-mod start_error;
-mod started_node;
-mod stop;
-mod store_record;
+mod signals;
 mod systemd;
 mod telemetry;
-mod unfinished;
-mod unjoined_node;
-mod usage;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use esker_cli::terminal::{failure, run_brief};
 use esker_env::OsDisk;
+use esker_node::open_stores::Words;
+use esker_node::{clock, rejoin, start_error};
+use esker_recovery::Command as Recovery;
 use esker_storage::IndexStart;
-use open_stores::Words;
+use node_args::NodeArgs;
 use settings::{Settings, SettingsSource};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -132,17 +96,37 @@ enum Command {
     #[command(flatten)]
     Operator(esker_cli::Command),
     /// Backs up a running node or cluster to a directory or a bucket
-    Backup(Box<backup::Backup>),
+    Backup(Box<esker_recovery::Backup>),
     /// Makes a new node or cluster from a backup, or checks one; the console's Restore is undo
-    Restore(Box<backup::Restore>),
+    Restore {
+        #[command(flatten)]
+        given: Box<esker_recovery::Restore>,
+        #[command(flatten)]
+        node: Box<NodeArgs>,
+    },
     /// Saves what is left of a cluster that lost its majority
-    Salvage(Box<backup::Salvage>),
+    Salvage {
+        #[command(flatten)]
+        given: Box<esker_recovery::Salvage>,
+        #[command(flatten)]
+        node: Box<NodeArgs>,
+    },
     /// Lists the versions whose data is lost, and records that you accept the loss
-    AcceptLoss(Box<backup::AcceptLoss>),
+    AcceptLoss(Box<esker_recovery::AcceptLoss>),
     /// Repairs a stopped lone node whose index or log is corrupt
-    Recover(Box<backup::Recover>),
+    Recover {
+        #[command(flatten)]
+        given: Box<esker_recovery::Recover>,
+        #[command(flatten)]
+        node: Box<NodeArgs>,
+    },
     /// Empties the further data directories of a stopped node, so that each can be a --disk
-    SplitDisks(Box<backup::SplitDisks>),
+    SplitDisks {
+        #[command(flatten)]
+        given: Box<esker_recovery::SplitDisks>,
+        #[command(flatten)]
+        node: Box<NodeArgs>,
+    },
     /// Checks a node's health, for containers and load balancers
     #[command(after_help = health::HELP)]
     Health(health::Ask),
@@ -163,10 +147,10 @@ enum Command {
 fn command() -> clap::Command {
     help::with_groups(Cli::command())
         .mut_subcommand("server", |server| help::with_summary(settings::with_former_variables(server)))
-        .mut_subcommand("restore", backup::with_short_help)
-        .mut_subcommand("recover", backup::with_short_help)
-        .mut_subcommand("salvage", backup::with_short_help)
-        .mut_subcommand("split-disks", backup::with_short_help)
+        .mut_subcommand("restore", node_args::with_short_help)
+        .mut_subcommand("recover", node_args::with_short_help)
+        .mut_subcommand("salvage", node_args::with_short_help)
+        .mut_subcommand("split-disks", node_args::with_short_help)
 }
 
 fn main() -> ExitCode {
@@ -190,12 +174,12 @@ fn main() -> ExitCode {
             server(*given, config.as_deref(), &Words { index, replaced: replace_data_dir }, rejoin_as_new)
         }
         Command::Operator(command) => command.run(&host::host()),
-        Command::Backup(given) => run_brief(given.run(), backup::BackupError::exit_code),
-        Command::Restore(given) => run_brief(given.run(), backup::BackupError::exit_code),
-        Command::AcceptLoss(given) => run_brief(given.run(), backup::BackupError::exit_code),
-        Command::Salvage(given) => run_brief(given.run(), backup::BackupError::exit_code),
-        Command::Recover(given) => run_brief(given.run(), backup::BackupError::exit_code),
-        Command::SplitDisks(given) => run_brief(given.run(), backup::BackupError::exit_code),
+        Command::Backup(given) => Recovery::Backup(given).run(),
+        Command::Restore { given, node } => Recovery::Restore(given, node.settings()).run(),
+        Command::AcceptLoss(given) => Recovery::AcceptLoss(given).run(),
+        Command::Salvage { given, node } => Recovery::Salvage(given, node.settings()).run(),
+        Command::Recover { given, node } => Recovery::Recover(given, node.settings()).run(),
+        Command::SplitDisks { given, node } => Recovery::SplitDisks(given, node.settings()).run(),
         Command::Health(ask) => run_brief(health::run(ask), health::HealthError::exit_code),
         Command::Completions(given) => manual::completions(&given, command()),
         Command::Man(given) => manual::man(&given, command()),
@@ -219,7 +203,7 @@ fn refuse_with_disks(
     old: Option<rejoin::OldNode>,
 ) -> Result<Settings, start_error::StartError> {
     let is_given = words.index == IndexStart::Rebuild || !words.replaced.is_empty() || old.is_some();
-    if is_given && settings.disks.is_some() {
+    if is_given && settings.node.disks.is_some() {
         return Err(start_error::StartError::Disk(
             "--rebuild-blob-index, --replace-data-dir and --rejoin-as-new don't go with --disk: start without them, empty \
              the disk's directory, and run `esker admin disk replace`"
@@ -239,7 +223,7 @@ fn server(
     let outcome = Settings::load(given, config)
         .map_err(start_error::StartError::from)
         .and_then(|settings| refuse_with_disks(settings, words, old))
-        .and_then(|settings| rejoin::prepare(settings, old, &OsDisk))
+        .and_then(|settings| Ok(Settings { node: rejoin::prepare(settings.node, old, &OsDisk)?, ..settings }))
         .and_then(|settings| run::server(&settings, words));
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -247,5 +231,13 @@ fn server(
             failure(&error);
             ExitCode::FAILURE
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn nodes_report_the_version_of_the_program() {
+        assert_eq!(esker_node::VERSION, env!("CARGO_PKG_VERSION"), "set it in crates/node/Cargo.toml too");
     }
 }

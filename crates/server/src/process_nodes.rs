@@ -1,9 +1,9 @@
 //! The nodes of a process: a single one, or one for each disk.
 
 use crate::disk_nodes::DiskNodes;
-use crate::start_error::StartError;
-use crate::started_node::{KeyReport, StartedNode};
-use crate::stop::Ends;
+use esker_node::start_error::StartError;
+use esker_node::started_node::{KeyReport, StartedNode};
+use esker_node::stop::Ends;
 
 /// The nodes of a process.
 pub(crate) enum Nodes {

@@ -2,9 +2,9 @@
 //!
 //! The process keeps its id, so that it needs no supervisor, and no supervisor takes the restart for a failure.
 
-use crate::damaged_index::{RESTARTED, advice, is_restarted};
-use crate::settings::Settings;
-use crate::start_error::StartError;
+use esker_node::damaged_index::{RESTARTED, advice, is_restarted};
+use esker_node::settings::Settings;
+use esker_node::start_error::StartError;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;

@@ -4,30 +4,32 @@ use crate::audit_log::AuditWriter;
 use crate::banner::{self, Ready};
 use crate::console::{ConsolePorts, ConsoleSockets};
 use crate::disk_nodes::{self, DiskNodes, ProcessParts};
-use crate::forming::Waiting;
-use crate::metadata_client::RemoteParts;
-use crate::node::Backend;
-use crate::node_network;
-use crate::open_stores::{Words, World};
-use crate::probe::ConsoleProbe;
 use crate::process_nodes::Nodes;
 use crate::restart::IndexAtStart;
-use crate::root::{self, OwnKeys};
-use crate::settings::{Disks, Settings};
-use crate::stand_in::StandIn;
-use crate::start_error::StartError;
-use crate::started_node::{KeyReport, StartedNode};
-use crate::stop::{self, Ends, Signals};
-use crate::store_record;
+use crate::settings::Settings;
+use crate::signals::{self, Signals};
 use crate::telemetry::{self, Metrics};
-use crate::unjoined_node::{Attachment, UnjoinedNode};
 use esker_cluster::ErasureMemory;
 use esker_console::MetricHistory;
 use esker_gateway::{AuditSink, Components, Gateway, Limits, Listeners, RootCredentials, SecretKey};
 use esker_kv::EngineKind;
+use esker_node::forming::Waiting;
+use esker_node::metadata_client::RemoteParts;
+use esker_node::node::Backend;
+use esker_node::node_network;
+use esker_node::open_stores::{Words, World};
+use esker_node::probe::ConsoleProbe;
+use esker_node::root::{self, OwnKeys};
+use esker_node::settings::Disks;
+use esker_node::stand_in::StandIn;
+use esker_node::start_error::StartError;
+use esker_node::started_node::{KeyReport, StartedNode};
+use esker_node::stop::{self, Ends};
+use esker_node::store_record;
+use esker_node::unjoined_node::{Attachment, UnjoinedNode};
 use esker_rpc::transport::Listener;
-use esker_storage::DataDir;
 use esker_storage::lost_marker::Owner;
+use esker_storage::{DataDir, Origin};
 use esker_tls::ServerTls;
 use esker_types::{ClusterId, NodeRole};
 use std::net::SocketAddr;
@@ -57,7 +59,7 @@ pub(crate) fn server(settings: &Settings, words: &Words) -> Result<(), StartErro
         telemetry::start_log(settings)?
     };
     // The node of a disk restarts by itself.
-    let index = settings.disks.is_none().then(|| IndexAtStart::read(settings));
+    let index = settings.node.disks.is_none().then(|| IndexAtStart::read(&settings.node));
     let result = runtime.block_on(run(settings, words));
     if let Some(spans) = spans {
         spans.end();
@@ -83,7 +85,7 @@ struct Sockets {
 
 impl Sockets {
     async fn bind(settings: &Settings) -> Result<Sockets, StartError> {
-        let s3 = match settings.cluster.roles.has(NodeRole::Gateway) {
+        let s3 = match settings.node.cluster.roles.has(NodeRole::Gateway) {
             true => Some(listen("address", &settings.address).await?),
             false => None,
         };
@@ -97,7 +99,7 @@ impl Sockets {
             None => None,
         };
         let console = ConsoleSockets { console, metrics };
-        let cluster = match &settings.cluster.endpoint {
+        let cluster = match &settings.node.cluster.endpoint {
             Some(endpoint) => Some(node_network::bind(endpoint).await?),
             None => None,
         };
@@ -153,7 +155,7 @@ struct Ways {
 async fn run(settings: &Settings, words: &Words) -> Result<(), StartError> {
     // Before anything else: the first process of a container gets no signal that it has not asked for.
     let mut signals = Signals::new().map_err(StartError::Signals)?;
-    stop::ignore_reload_signals().map_err(StartError::Signals)?;
+    signals::ignore_reload_signals().map_err(StartError::Signals)?;
     let running = tokio::select! {
         running = start(settings, words) => running?,
         // The rest is dropped as in a crash, which is safe at any moment.
@@ -167,12 +169,12 @@ async fn run(settings: &Settings, words: &Words) -> Result<(), StartError> {
 
 /// Warns of what the settings risk.
 fn take_precautions(settings: &Settings) {
-    if settings.key_ring.is_some()
+    if settings.node.key_ring.is_some()
         && let Err(error) = esker_env::forbid_core_dumps()
     {
         tracing::warn!(%error, "a core dump of this process would contain the key ring");
     }
-    if settings.engine == EngineKind::Sled {
+    if settings.node.engine == EngineKind::Sled {
         tracing::warn!(
             "--engine sled is for comparison only: a power cut may damage even synced rows; \
              keep real data on the default engine, fjall"
@@ -189,12 +191,23 @@ fn raise_open_file_limit() {
     }
 }
 
+/// What the nodes of the process share. Begins to sample its metrics.
+fn world(settings: &Settings, metrics: Metrics) -> World {
+    let (real, history) = (World::real(), Arc::<MetricHistory>::default());
+    tokio::spawn(history.clone().record(move || metrics.render(), real.clock.clone()));
+    World {
+        erasure_memory: ErasureMemory::new(settings.erasure_memory_bytes),
+        metric_history: Arc::new(move || history.to_json()),
+        ..real
+    }
+}
+
 async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
     take_precautions(settings);
     raise_open_file_limit();
     let metrics = telemetry::start_metrics(settings)?;
     tokio::spawn(metrics.clone().keep());
-    let world = World { erasure_memory: ErasureMemory::new(settings.erasure_memory_bytes), ..World::real() };
+    let world = world(settings, metrics.clone());
     let tls = serve_tls(settings, &world)?;
     // Bound first: a second server on the same address is told so before it touches any data.
     let Sockets { s3, websites, console, cluster } = Sockets::bind(settings).await?;
@@ -202,7 +215,8 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let metrics_address = console.metrics.as_ref().map(local_address).transpose()?;
     let website_address = websites.as_ref().map(local_address).transpose()?;
     let waiting = Arc::<Waiting>::default();
-    let probe = Arc::new(ConsoleProbe::new(metrics.clone(), waiting.clone()));
+    let rendered = metrics.clone();
+    let probe = Arc::new(ConsoleProbe::new(Arc::new(move || rendered.render()), waiting.clone()));
     let ways = Ways::default();
     tokio::spawn(crate::systemd::report_start(probe.clone(), ways.announced.clone()));
     let starting = ways.started.child_token();
@@ -229,12 +243,12 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let console_ports = ConsolePorts::new(settings, probe.clone(), ways.console_end.clone());
     let console = console_ports.serve(console, &limits(settings), tls.as_ref());
     let process = Process { settings, world, tls, metrics, probe, waiting, ways };
-    let Started { nodes, cluster, backend, own_keys, audit } = match &settings.disks {
+    let Started { nodes, cluster, backend, own_keys, audit } = match &settings.node.disks {
         None => process.start_node(words, cluster, s3.as_ref(), starting).await?,
         Some(disks) => process.start_disks(disks, cluster).await?,
     };
     let Process { world, tls, probe, ways, .. } = process;
-    store_record::keep(settings, &*world.disk, cluster);
+    store_record::keep(&settings.node, &*world.disk, cluster);
     let scheme = if tls.is_some() { "https" } else { "http" };
     ways.started.cancel();
     let serving = s3.zip(addresses.0).map(|(s3, address)| {
@@ -244,7 +258,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
             components,
             esker_gateway::Settings { ports, ..gateway_settings(settings, cluster, tls) },
         );
-        crate::background::start_user_jobs(&gateway, backend.pacer, &ways.stop);
+        esker_node::background::start_user_jobs(&gateway, backend.pacer, &ways.stop);
         let ports = (address.port(), website_address.map(|address| address.port()));
         console_ports.open_pages(gateway.local_client(), ports, settings, &world);
         // The console has its own listener, which was there before the gateway and stays longer.
@@ -277,24 +291,34 @@ impl Process<'_> {
         starting: CancellationToken,
     ) -> Result<Started, StartError> {
         let Process { settings, world, probe, ways, .. } = self;
-        disk_nodes::check_not_one_of_several(settings, world)?;
-        if matches!(DataDir::has_data(&*world.disk, &settings.data_dirs.system), Ok(false))
-            && matches!(crate::rejoin::owner(&*world.disk, &settings.data_dirs.system), Ok(Owner::None))
+        disk_nodes::check_not_one_of_several(&settings.node, world)?;
+        if matches!(DataDir::has_data(&*world.disk, &settings.node.data_dirs.system), Ok(false))
+            && matches!(
+                esker_node::rejoin::owner(&*world.disk, &settings.node.data_dirs.system),
+                Ok(Owner::None)
+            )
         {
-            store_record::check_empty_start(settings, &*world.disk)?;
+            store_record::check_empty_start(&settings.node, &*world.disk)?;
         }
         let attachment = Attachment::Process(listener);
-        let unjoined_node = UnjoinedNode::open(settings, world, attachment, self.waiting.clone()).await?;
-        self.record(unjoined_node.control.metrics.clone());
-        unjoined_node.check_join(&settings.cluster.beginning).await?;
-        let settled = unjoined_node.settle(settings, world).await?;
+        let unjoined_node =
+            UnjoinedNode::open(&settings.node, world, attachment, self.waiting.clone()).await?;
+        if unjoined_node.dir.origin() == Origin::Created {
+            // Whoever expected data looks for a disk that is not mounted.
+            let _ = esker_cli::terminal::answer(&format!(
+                "New store in {}\n",
+                settings.node.data_dirs.system.display()
+            ));
+        }
+        unjoined_node.check_join(&settings.node.cluster.beginning).await?;
+        let settled = unjoined_node.settle(&settings.node, world).await?;
         let audit = audit_log(settings, world)?;
-        if let Some(s3) = s3.filter(|_| settings.cluster.endpoint.is_some()) {
+        if let Some(s3) = s3.filter(|_| settings.node.cluster.endpoint.is_some()) {
             let stand_in = StandIn {
                 remote: RemoteParts::of(&unjoined_node, &settled),
                 plain_calls: unjoined_node.plain_calls.clone(),
                 control: unjoined_node.control.clone(),
-                settings: Settings::clone(settings),
+                settings: settings.node.clone(),
                 gateway: gateway_settings(settings, settled.cluster, self.tls.clone()),
                 world: world.clone(),
                 audit: audit.clone(),
@@ -306,7 +330,8 @@ impl Process<'_> {
             tokio::spawn(stand_in.run());
         }
         let new_keys = root::random_keys(&*world.random);
-        let one = StartedNode::start(unjoined_node, &settled, settings, world, words, &new_keys).await?;
+        let one =
+            StartedNode::start(unjoined_node, &settled, &settings.node, world, words, &new_keys).await?;
         probe.show(Some(one.probe(&ways.leaving)));
         let (backend, own_keys) = (one.node.backend(), one.keys.own.clone());
         Ok(Started { nodes: Nodes::One(Box::new(one)), cluster: settled.cluster, backend, own_keys, audit })
@@ -318,20 +343,13 @@ impl Process<'_> {
             listener,
             probe: self.probe.clone(),
             waiting: self.waiting.clone(),
-            history: Arc::default(),
             leaving: self.ways.leaving.clone(),
         };
-        self.record(parts.history.clone());
-        let nodes = DiskNodes::start(self.settings, disks, &self.world, parts).await?;
+        let nodes = DiskNodes::start(&self.settings.node, disks, &self.world, parts).await?;
         self.metrics.show_disks(nodes.disks());
         let (cluster, backend, own_keys) = nodes.backend().await?;
         let audit = audit_log(self.settings, &self.world)?;
         Ok(Started { nodes: Nodes::Disks(nodes), cluster, backend, own_keys, audit })
-    }
-
-    fn record(&self, history: Arc<MetricHistory>) {
-        let metrics = self.metrics.clone();
-        tokio::spawn(history.record(move || metrics.render(), self.world.clock.clone()));
     }
 }
 
@@ -370,12 +388,12 @@ fn announce(
     scheme: &'static str,
     (s3, console, metrics): (Option<SocketAddr>, SocketAddr, Option<SocketAddr>),
 ) {
-    let endpoint = settings.cluster.endpoint.as_ref();
+    let endpoint = settings.node.cluster.endpoint.as_ref();
     if let Nodes::Disks(nodes) = nodes {
         let disks = nodes.disks().states().borrow().clone();
         banner::disks(&disks, nodes.achieved().filter(|_| endpoint.is_none()));
     }
-    if settings.key_ring.is_some() && s3.is_some() {
+    if settings.node.key_ring.is_some() && s3.is_some() {
         banner::key_ring(keys.ring.as_ref());
     }
     banner::ready(&Ready {
@@ -397,7 +415,7 @@ fn announce(
 async fn end(running: Running, settings: &Settings, signals: &mut Signals) -> Result<(), StartError> {
     let Running { nodes, mut ends, serving, console, ways } = running;
     let afterwards = tokio::select! {
-        stopped = stop::wait(signals, &mut ends) => stopped.map(Ok),
+        stopped = signals::wait(signals, &mut ends) => stopped.map(Ok),
         () = nodes.rebuild_due() => Ok(Err(StartError::Rebuild)),
     };
     let afterwards = match afterwards {
@@ -424,7 +442,7 @@ async fn end(running: Running, settings: &Settings, signals: &mut Signals) -> Re
     };
     tokio::select! {
         drained = drained => drained?,
-        cut_off = stop::wait(signals, &mut ends) => {
+        cut_off = signals::wait(signals, &mut ends) => {
             leave(nodes);
             return Err(cut_off.err().unwrap_or(StartError::CutOff));
         }
@@ -448,7 +466,7 @@ fn leave<T>(node: T) {
 fn serve_tls(settings: &Settings, world: &World) -> Result<Option<ServerTls>, StartError> {
     let tls = settings.server_tls(world.disk.clone(), world.clock.clone())?;
     if let Some(tls) = tls.clone() {
-        crate::certificates::follow(tls, crate::certificates::S3_PORT);
+        esker_node::certificates::follow(tls, esker_node::certificates::S3_PORT);
     }
     Ok(tls)
 }
@@ -477,12 +495,12 @@ fn gateway_settings(
         website_domains: settings.websites.domains.clone(),
         ports: None,
         signature_v2: settings.signature_v2,
-        new_buckets: settings.new_buckets,
+        new_buckets: settings.node.new_buckets,
         transitions: settings.transitions,
-        calendar: crate::clock::calendar(),
+        calendar: esker_node::clock::calendar(),
         acls: settings.acls,
         customer_keys: settings.customer_keys,
-        key_ring: settings.key_ring.clone(),
+        key_ring: settings.node.key_ring.clone(),
         trusted_proxies: settings.trusted_proxies.clone(),
         private_issuer: settings.private_issuer.clone(),
         tls,

@@ -1,6 +1,6 @@
 //! Tells systemd when the node is ready, and until then what it waits for: see sd_notify(3).
 
-use crate::probe::ConsoleProbe;
+use esker_node::probe::ConsoleProbe;
 use std::io;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStrExt as _;

@@ -3,11 +3,11 @@
 //! **Architecture Invariant:** a call runs on the runtime of the node that is called, and its caller waits only until that
 //! node is cut off. So a disk that hangs holds no thread but its own node's.
 
-use crate::pending_services::LateStorage;
-use crate::probe::NodeProbe;
-use crate::started_node::KeyWatch;
 use esker_cluster::DamageSink;
 use esker_env::Clock;
+use esker_node::pending_services::LateStorage;
+use esker_node::probe::NodeProbe;
+use esker_node::started_node::KeyWatch;
 use esker_rpc::Control;
 use esker_types::{ClusterId, GroupId, NodeId};
 use futures::StreamExt as _;

@@ -1,15 +1,14 @@
 //! What the nodes of a process share.
 
-use super::known_disks::KnownDisks;
 use super::local_node::{LocalNode, LocalNodes};
-use super::survey::Survey;
-use crate::disks::{DiskSet, DiskState, DiskStatus};
-use crate::forming::Waiting;
-use crate::node_network::Credentials;
-use crate::open_stores::World;
-use crate::settings::{Beginning, DataDirs, DiskNode, RootKeys, Settings, SharedDevice, WithoutData};
 use esker_cluster::ClusterView;
-use esker_console::MetricHistory;
+use esker_node::disks::known_disks::KnownDisks;
+use esker_node::disks::survey::Survey;
+use esker_node::disks::{DiskSet, DiskState, DiskStatus};
+use esker_node::forming::Waiting;
+use esker_node::node_network::Credentials;
+use esker_node::open_stores::World;
+use esker_node::settings::{Beginning, DataDirs, DiskNode, RootKeys, Settings, SharedDevice, WithoutData};
 use esker_rpc::transport::Switchboard;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -31,7 +30,6 @@ pub(super) struct Machine {
     pub(super) surveys: watch::Sender<Vec<Survey>>,
     pub(super) known: watch::Sender<KnownDisks>,
     pub(super) waiting: Arc<Waiting>,
-    pub(super) history: Arc<MetricHistory>,
     /// The root keys of a store that has none, the same on whichever disk notices first.
     pub(super) new_keys: RootKeys,
     /// The root keys that a disk had in its file, and found in force. Another disk's may have replaced them since.

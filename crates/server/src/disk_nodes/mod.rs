@@ -1,47 +1,40 @@
 //! `--disk`: a node for each disk, in one process that outlives any of them. See `docs/internals/disks.md`.
 
-mod known_disks;
 mod local_node;
 mod machine;
 mod mount_point;
 mod node_thread;
-mod plan;
 mod siblings;
 mod supervisor;
-mod survey;
 mod switch;
 mod watchdog;
 
-use crate::disks::{DiskSet, DiskState, DiskStatus};
-use crate::forming::Waiting;
-use crate::node::{Backend, DAMAGE_ROOM};
-use crate::node_network::{Credentials, Others};
-use crate::open_stores::World;
-use crate::probe::ConsoleProbe;
-use crate::root::{self, Agreement, OwnKeys};
-use crate::settings::{Beginning, Disks, Settings, SharedDevice};
-use crate::start_error::StartError;
-use crate::started_node::KeyReport;
 use esker_cluster::{
     DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
     TopologyWatcher,
 };
-use esker_console::MetricHistory;
-use esker_env::{Disk, DiskResult};
+use esker_node::disks::known_disks::KnownDisks;
+use esker_node::disks::plan::{self, Plan, Rules};
+use esker_node::disks::survey::Survey;
+use esker_node::disks::{DiskSet, DiskState, DiskStatus};
+use esker_node::forming::Waiting;
+use esker_node::node::{Backend, DAMAGE_ROOM};
+use esker_node::node_network::{Credentials, Others};
+use esker_node::open_stores::World;
+use esker_node::probe::ConsoleProbe;
+use esker_node::root::{self, Agreement, OwnKeys};
+use esker_node::settings::{Beginning, Disks, Settings, SharedDevice};
+use esker_node::start_error::StartError;
+use esker_node::started_node::KeyReport;
 use esker_rpc::Proposer;
 use esker_rpc::transport::{Listener, Switchboard};
 use esker_types::{ClusterId, ClusterSettings, NodeId};
 use futures::future::join_all;
-use known_disks::KnownDisks;
 use machine::{Machine, Occasion};
-use plan::{Plan, Rules};
 use siblings::SiblingDial;
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use supervisor::Supervisor;
-use survey::Survey;
 use switch::Switch;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -60,7 +53,6 @@ pub(crate) struct ProcessParts {
     pub(crate) listener: Option<Listener>,
     pub(crate) probe: Arc<ConsoleProbe>,
     pub(crate) waiting: Arc<Waiting>,
-    pub(crate) history: Arc<MetricHistory>,
     /// Cancelled once the process is told to stop.
     pub(crate) leaving: CancellationToken,
 }
@@ -80,7 +72,7 @@ impl DiskNodes {
         world: &World,
         parts: ProcessParts,
     ) -> Result<DiskNodes, StartError> {
-        let ProcessParts { listener, probe, waiting, history, leaving } = parts;
+        let ProcessParts { listener, probe, waiting, leaving } = parts;
         let endpoint = settings.cluster.endpoint.as_ref();
         let others = |disk| settings.data_dirs.others_of_disk(disk);
         let surveys =
@@ -89,9 +81,10 @@ impl DiskNodes {
         let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
         let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
         if surveys.iter().all(|survey| survey.node().is_none()) {
-            crate::store_record::check_empty_start(settings, &*world.disk)?;
+            esker_node::store_record::check_empty_start(settings, &*world.disk)?;
             if settings.cluster.beginning == Beginning::Alone {
-                crate::first_code::check(&settings.cluster, surveys.len()).map_err(StartError::Erasure)?;
+                esker_node::first_code::check(&settings.cluster, surveys.len())
+                    .map_err(StartError::Erasure)?;
             }
             // Whoever expected data looks for disks that are not mounted.
             let _ = esker_cli::terminal::answer("New store: all disks are empty\n");
@@ -128,7 +121,6 @@ impl DiskNodes {
             surveys: watch::Sender::new(surveys),
             known: watch::Sender::new(known),
             waiting,
-            history,
             new_keys: root::random_keys(&*world.random),
             kept_keys: watch::Sender::default(),
             leaving,
@@ -235,24 +227,6 @@ pub(crate) fn check_not_one_of_several(settings: &Settings, world: &World) -> Re
         )));
     }
     Ok(())
-}
-
-/// Checks that a server could use these disks together, before a restore writes to them.
-pub(crate) async fn check_separate(disks: &Disks) -> Result<(), String> {
-    let surveys = join_all(disks.paths.iter().map(|path| Survey::of(path, &[]))).await;
-    for (at, disk) in surveys.iter().enumerate() {
-        for other in &surveys[..at] {
-            plan::check_apart(other, disk)?;
-            plan::check_together(other, disk, disks.shared_device)?;
-        }
-    }
-    plan::check_all_present(&surveys, plan::MISSING)
-}
-
-/// Lists restored disks on each of them, so that one that is not mounted at the first start is not taken for a new one.
-pub(crate) fn note_restored(disk: &dyn Disk, nodes: BTreeMap<NodeId, PathBuf>) -> DiskResult<()> {
-    let known = KnownDisks { paths: nodes.values().cloned().collect(), nodes };
-    known.paths.iter().try_for_each(|path| known.write(disk, path))
 }
 
 async fn keep_choosing(machine: Arc<Machine>, probe: Arc<ConsoleProbe>) {

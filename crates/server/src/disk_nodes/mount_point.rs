@@ -1,9 +1,9 @@
 //! Tells an empty replacement disk from the bare mount point of a disk that is not mounted, whose node it would replace for good.
 
 use super::machine::Machine;
-use super::survey::{Content, Survey};
-use crate::settings::SharedDevice;
 use esker_env::{Disk, OsDisk};
+use esker_node::disks::survey::{Content, Survey};
+use esker_node::settings::SharedDevice;
 use std::path::Path;
 use std::time::Duration;
 use tokio::task::spawn_blocking;

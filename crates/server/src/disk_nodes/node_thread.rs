@@ -6,17 +6,17 @@ use super::local_node::{LocalNode, Serving};
 use super::machine::{Machine, Occasion};
 use super::siblings::SiblingDial;
 use super::watchdog::Watchdog;
-use crate::node_network::Others;
-use crate::open_stores::{Words, World};
 use crate::restart::IndexAtStart;
-use crate::root::{self, Agreement};
-use crate::settings::Settings;
-use crate::start_error::StartError;
-use crate::started_node::StartedNode;
-use crate::stop;
-use crate::unjoined_node::{Attachment, DiskAttachment, UnjoinedNode};
 use esker_env::OsDisk;
 use esker_kv::Engine;
+use esker_node::node_network::Others;
+use esker_node::open_stores::{Words, World};
+use esker_node::root::{self, Agreement};
+use esker_node::settings::Settings;
+use esker_node::start_error::StartError;
+use esker_node::started_node::StartedNode;
+use esker_node::stop;
+use esker_node::unjoined_node::{Attachment, DiskAttachment, UnjoinedNode};
 use esker_storage::{Affiliation, IndexStart};
 use esker_types::{ClusterId, NodeId};
 use std::cell::RefCell;
@@ -141,7 +141,6 @@ impl NodeThread {
             switchboard: machine.switchboard.clone(),
             cut_off: cut_off.clone(),
             disks: machine.disks.clone(),
-            history: machine.history.clone(),
         });
         let mut unjoined_node =
             UnjoinedNode::open(settings, world, attachment, machine.waiting.clone()).await?;

@@ -1,9 +1,9 @@
 //! Blobs go to and from the disks of this process by direct calls, without being copied.
 
 use super::local_node::{LocalNode, LocalNodes, STOPPED};
-use crate::node_network::Others;
 use async_trait::async_trait;
 use esker_cluster::Dial;
+use esker_node::node_network::Others;
 use esker_rpc::transport::Switchboard;
 use esker_rpc::{
     BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, Storage, StorageError, StorageUsage,

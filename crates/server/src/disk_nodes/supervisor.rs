@@ -5,12 +5,11 @@
 use super::machine::{Machine, Occasion};
 use super::mount_point::check_mounted;
 use super::node_thread::{End, Event, NodeThread, PANICKED};
-use super::plan::{MISSING, check_apart, check_together};
-use super::survey::{Content, Survey};
-use super::watchdog::HANG_SECONDS;
-use crate::disks::{DiskError, DiskState, DiskStatus, StartRequest};
-use crate::proposals::GONE;
-use crate::start_error::StartError;
+use esker_node::disks::plan::{MISSING, check_apart, check_together};
+use esker_node::disks::survey::{Content, HANG_SECONDS, Survey};
+use esker_node::disks::{DiskError, DiskState, DiskStatus, StartRequest};
+use esker_node::proposals::GONE;
+use esker_node::start_error::StartError;
 use esker_storage::Affiliation;
 use esker_types::FormatLevel;
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 //!
 //! A thread of its own keeps touching the disk and reports each success. Whoever listens takes silence for a hang.
 
-use super::known_disks::KnownDisks;
 use esker_env::{Disk, DiskError, DiskFile, DiskResult, OpenMode, Permissions};
+use esker_node::disks::known_disks::KnownDisks;
 use esker_storage::{DataDir, DataDirError};
 use rustix::io::Errno;
 use std::error::Error as _;
@@ -13,8 +13,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// A disk that is silent for so long has failed.
-pub(super) const HANG_SECONDS: u64 = 30;
 const PAUSE: Duration = Duration::from_millis(500);
 /// One round in so many writes and syncs; the others only look at the directory.
 const ROUNDS_PER_WRITE: u64 = 2;

@@ -1,151 +1,63 @@
 //! The settings that are about other nodes, and which of them contradict each other.
 
 use super::addresses::{listen, peers, reachable, seeds};
-use super::new_cluster::NewClusterSettings;
 use super::tls::pki;
-use super::{DiskNode, SettingsError, SettingsSource, invalid, secrets};
+use super::{SettingsError, SettingsSource, invalid, secrets};
 use esker_cli::SecretArgs;
 use esker_client::text_file;
+use esker_node::settings::{
+    Beginning, ClusterSettings, Endpoint, NewClusterSettings, REPLICAS_MAX, VOTERS_MAX, check_agreed,
+    check_parity, count,
+};
 use esker_tls::PkiFiles;
-use esker_types::{ClusterSettings as Agreed, ErasureMode, NodeRole, NodeRoles};
+use esker_types::{ErasureMode, NodeRole, NodeRoles};
 use std::collections::BTreeSet;
-use std::num::{NonZeroU8, NonZeroU32};
+use std::num::NonZeroU32;
 use std::path::Path;
-use std::time::Duration;
 
 /// A shorter secret could be guessed.
 const SECRET_BYTES_MIN: usize = 16;
 const SECRET_BYTES_MAX: u64 = 4096;
-/// Replicas and voters beyond these cost more than they protect.
-const REPLICAS_MAX: u8 = 16;
-const VOTERS_MAX: u8 = 9;
-const LOST_AFTER: Duration = Duration::from_secs(3600);
 /// Names of zones and hosts are shown in tables.
 const NAME_CHARS_MAX: usize = 64;
 
-/// How a node without a cluster gets one. A node that has one ignores it, but for the addresses.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Beginning {
-    /// It is a cluster of its own.
-    Alone,
-    /// It forms one with these nodes, itself included; sorted.
-    Peers(Vec<String>),
-    /// It joins the cluster of these nodes.
-    Join(Vec<String>),
-    /// It waits to be added to one.
-    AwaitJoin,
-}
-
-/// Where a node and its peers meet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Endpoint {
-    /// Where others reach the node.
-    pub(crate) address: String,
-    /// Where the node listens.
-    pub(crate) listen: String,
-    /// What all nodes of the cluster know.
-    pub(crate) secret: String,
-    /// What some of them know, while the secret is changed.
-    pub(crate) old_secret: Option<String>,
-    /// None: the keys of TLS follow from the secret.
-    pub(crate) pki: Option<PkiFiles>,
-}
-
-/// The settings that are about other nodes, complete and checked.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) struct ClusterSettings {
-    pub(crate) beginning: Beginning,
-    /// None: the node has no peers.
-    pub(crate) endpoint: Option<Endpoint>,
-    /// Set for each node of a process that has one for each disk.
-    pub(crate) disk_node: Option<DiskNode>,
-    pub(crate) roles: NodeRoles,
-    /// Empty: none.
-    pub(crate) zone: String,
-    /// None: the host's name.
-    pub(crate) host: Option<String>,
-    /// None: the disk's size in GiB.
-    pub(crate) weight: Option<NonZeroU32>,
-    pub(crate) new_cluster: NewClusterSettings,
-    /// None: nodes are never given up.
-    pub(crate) lost_after: Option<Duration>,
-    pub(crate) move_bytes_per_second: u64,
-}
-
-impl ClusterSettings {
-    pub(super) fn complete(given: &SettingsSource) -> Result<ClusterSettings, SettingsError> {
-        let roles = roles(&given.roles)?;
-        let endpoint = endpoint(given)?;
-        let beginning = beginning(given, endpoint.as_ref())?;
-        check_roles(roles, &beginning, endpoint.as_ref())?;
-        let new_cluster = NewClusterSettings {
-            replicas: count("replicas", given.replicas.unwrap_or(3), REPLICAS_MAX)?,
-            voters: given.voters.map(|voters| count("voters", voters, VOTERS_MAX)).transpose()?,
-            erasure: erasure(given).map_err(|why| invalid("erasure", why))?,
-        };
-        check_agreed(new_cluster.agreed([]))?;
-        let weight = match given.weight {
-            None => None,
-            Some(weight) => Some(NonZeroU32::new(weight).ok_or_else(|| invalid("weight", "at least 1"))?),
-        };
-        let rate = given.move_rate.map_or(100 << 20, |rate| rate.0);
-        if rate == 0 {
-            return Err(invalid("move_rate", "more than 0: without any, nothing could ever be repaired"));
-        }
-        let lost_after = given.lost_after.map_or(LOST_AFTER, |time| time.0);
-        Ok(ClusterSettings {
-            beginning,
-            endpoint,
-            disk_node: None,
-            roles,
-            zone: name("zone", given.zone.as_deref())?.unwrap_or_default(),
-            host: name("host", given.host.as_deref())?.filter(|host| !host.is_empty()),
-            weight,
-            new_cluster,
-            lost_after: Some(lost_after).filter(|time| !time.is_zero()),
-            move_bytes_per_second: rate,
-        })
+pub(super) fn complete(given: &SettingsSource) -> Result<ClusterSettings, SettingsError> {
+    let defaults = ClusterSettings::default();
+    let roles = roles(&given.roles)?;
+    let endpoint = endpoint(given)?;
+    let beginning = beginning(given, endpoint.as_ref())?;
+    check_roles(roles, &beginning, endpoint.as_ref())?;
+    let new_cluster = NewClusterSettings {
+        replicas: count(
+            "replicas",
+            given.replicas.unwrap_or(defaults.new_cluster.replicas.get()),
+            REPLICAS_MAX,
+        )?,
+        voters: given.voters.map(|voters| count("voters", voters, VOTERS_MAX)).transpose()?,
+        erasure: erasure(given).map_err(|why| invalid("erasure", why))?,
+    };
+    check_agreed(new_cluster.agreed([]))?;
+    let weight = match given.weight {
+        None => None,
+        Some(weight) => Some(NonZeroU32::new(weight).ok_or_else(|| invalid("weight", "at least 1"))?),
+    };
+    let rate = given.move_rate.map_or(defaults.move_bytes_per_second, |rate| rate.0);
+    if rate == 0 {
+        return Err(invalid("move_rate", "more than 0: without any, nothing could ever be repaired"));
     }
-
-    /// Where other nodes reach this one; empty if there can't be any.
-    pub(crate) fn address(&self) -> String {
-        let of_process = self.endpoint.as_ref().map(|endpoint| &endpoint.address);
-        self.disk_node.as_ref().map(|node| &node.address).or(of_process).cloned().unwrap_or_default()
-    }
-
-    /// The addresses that the settings name of other nodes.
-    pub(crate) fn seeds(&self) -> Vec<String> {
-        if let Some(node) = &self.disk_node {
-            return node.others.clone();
-        }
-        let own = self.endpoint.as_ref().map(|endpoint| endpoint.address.as_str());
-        let named: &[String] = match &self.beginning {
-            Beginning::Peers(seeds) | Beginning::Join(seeds) => seeds,
-            Beginning::Alone | Beginning::AwaitJoin => &[],
-        };
-        named.iter().filter(|seed| Some(seed.as_str()) != own).cloned().collect()
-    }
-}
-
-/// Checks what all nodes of a cluster agree about, when it is formed and when it is changed.
-pub(crate) fn check_agreed(agreed: Agreed) -> Result<(), SettingsError> {
-    count("replicas", agreed.replicas.get(), REPLICAS_MAX)?;
-    if count("voters", agreed.voters.get(), VOTERS_MAX)?.get() % 2 == 0 {
-        let what = "an odd number is needed: four voters, for example, survive no more failures than three";
-        return Err(invalid("voters", what));
-    }
-    Ok(())
-}
-
-/// Refuses a code with one parity shard, unless the operator has accepted its risk (erasure 2).
-pub(crate) fn check_parity(mode: ErasureMode, is_accepted: bool) -> Result<(), String> {
-    match mode {
-        ErasureMode::Code(code) if code.parity() == 1 && !is_accepted => Err(format!(
-            "{code} has one parity shard, so a bad sector during a rebuild loses data; choose a code with two, or give \
-             --accept-single-parity"
-        )),
-        _ => Ok(()),
-    }
+    let lost_after = given.lost_after.map(|time| time.0).or(defaults.lost_after);
+    Ok(ClusterSettings {
+        beginning,
+        endpoint,
+        disk_node: None,
+        roles,
+        zone: name("zone", given.zone.as_deref())?.unwrap_or_default(),
+        host: name("host", given.host.as_deref())?.filter(|host| !host.is_empty()),
+        weight,
+        new_cluster,
+        lost_after: lost_after.filter(|time| !time.is_zero()),
+        move_bytes_per_second: rate,
+    })
 }
 
 fn erasure(given: &SettingsSource) -> Result<Option<ErasureMode>, String> {
@@ -153,11 +65,6 @@ fn erasure(given: &SettingsSource) -> Result<Option<ErasureMode>, String> {
     let Some(text) = given.erasure.as_deref().filter(|text| !text.is_empty()) else { return Ok(None) };
     let mode = text.parse::<ErasureMode>().map_err(|error| error.to_string())?;
     check_parity(mode, given.accept_single_parity.unwrap_or(false)).map(|()| Some(mode))
-}
-
-fn count(setting: &'static str, given: u8, max: u8) -> Result<NonZeroU8, SettingsError> {
-    let count = NonZeroU8::new(given).filter(|count| count.get() <= max);
-    count.ok_or_else(|| invalid(setting, format!("1 to {max}")))
 }
 
 fn name(setting: &'static str, given: Option<&str>) -> Result<Option<String>, SettingsError> {
@@ -320,13 +227,14 @@ fn check_roles(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     fn given(text: &str) -> SettingsSource {
         toml::from_str(text).expect("the text is a valid file")
     }
 
     fn complete(text: &str) -> Result<ClusterSettings, SettingsError> {
-        ClusterSettings::complete(&given(text))
+        super::complete(&given(text))
     }
 
     const MEMBER: &str = "cluster_address = 'a:9100'\ncluster_secret = '0123456789abcdef'\n";

@@ -4,13 +4,14 @@ use super::addresses::listen;
 use super::pages::PageSettings;
 use super::values::{Size, Time};
 use super::{
-    ClusterSettings, Collector, DataDirs, Disks, LifecycleTransitions, NewBuckets, NewStore, RootKeys,
-    Settings, SettingsError, SettingsSource, UpgradeEnd, WithoutData, clock, console, invalid, key_ring, log,
-    oidc, requests, secrets, signatures, tls,
+    Collector, LifecycleTransitions, NewBuckets, NodeSettings, Settings, SettingsError, SettingsSource,
+    clock, cluster, console, data_dirs, disks, invalid, key_ring, log, oidc, requests, secrets, signatures,
+    tls,
 };
 use esker_cluster::ErasureMemory;
 use esker_gateway::{RequestLimits, Transitions};
 use esker_kv::EngineKind;
+use esker_node::settings::{NewStore, RootKeys, UpgradeEnd, WithoutData};
 use esker_types::VersioningState;
 use std::str::FromStr;
 use std::time::Duration;
@@ -22,17 +23,18 @@ const UPKEEP_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 impl SettingsSource {
     pub(super) fn complete(self) -> Result<Settings, SettingsError> {
-        let cluster = ClusterSettings::complete(&self)?;
-        let disks = Disks::complete(&self, &cluster)?;
+        let defaults = NodeSettings::default();
+        let cluster = cluster::complete(&self)?;
+        let disks = disks::complete(&self, &cluster)?;
         let pages = PageSettings::complete(&self)?;
         let websites = super::WebsiteSettings::complete(&self)?;
-        let time =
-            |given: Option<Time>, default: u64| given.map_or(Duration::from_secs(default), |time| time.0);
-        let upkeep_interval = time(self.upkeep_interval, 60);
+        let time = |given: Option<Time>, default: Duration| given.map_or(default, |time| time.0);
+        let upkeep_interval = time(self.upkeep_interval, defaults.upkeep_interval);
         if upkeep_interval < UPKEEP_INTERVAL_MIN {
             return Err(invalid("upkeep_interval", "at least 1s"));
         }
-        let maintenance_rate = self.maintenance_rate.map_or(16 << 20, |rate| rate.0);
+        let maintenance_rate =
+            self.maintenance_rate.map_or(defaults.maintenance_bytes_per_second, |rate| rate.0);
         if maintenance_rate == 0 {
             return Err(invalid(
                 "maintenance_rate",
@@ -40,8 +42,8 @@ impl SettingsSource {
             ));
         }
         let collector = Collector::complete(self.otlp_endpoint, self.otlp_sample_ratio)?;
-        Ok(Settings {
-            data_dirs: DataDirs::complete(
+        let node = NodeSettings {
+            data_dirs: data_dirs::complete(
                 if disks.is_some() && self.data_dir.len() == 1 { &[] } else { self.data_dir.as_slice() },
                 cluster.roles,
             )?,
@@ -55,6 +57,26 @@ impl SettingsSource {
                 _ => NewStore::Allowed,
             },
             state_dir: self.state_dir,
+            new_buckets: match self.new_buckets.unwrap_or_default() {
+                NewBuckets::Unversioned => VersioningState::Unversioned,
+                NewBuckets::Versioned => VersioningState::Enabled,
+            },
+            key_ring: key_ring::key_ring(self.key_ring.as_deref())?,
+            missing_keys: key_ring::missing_keys(self.allow_missing_keys),
+            root_keys: root_keys(self.root_access_key, self.root_secret_key)?,
+            engine: engine(self.engine.as_deref())?,
+            disk_reserve_bytes: self.disk_reserve.map(|size| size.0),
+            garbage_grace: time(self.garbage_grace, defaults.garbage_grace),
+            orphan_age: time(self.orphan_age, defaults.orphan_age),
+            upkeep_interval,
+            maintenance_bytes_per_second: maintenance_rate,
+            cluster,
+            upgrade: if self.hold_upgrade == Some(true) { UpgradeEnd::Held } else { UpgradeEnd::ByItself },
+            confirmed_time: clock::confirmed_time(self.confirm_time.as_deref())?,
+            expected_downtime: time(self.expected_downtime, defaults.expected_downtime),
+        };
+        Ok(Settings {
+            node,
             address: listen("address", self.address.as_deref().unwrap_or("127.0.0.1:9000"))?,
             console_address: listen(
                 "console_address",
@@ -68,10 +90,6 @@ impl SettingsSource {
             any_region: self.any_region == Some(true),
             domains: self.domain.iter().map(|domain| domain.to_ascii_lowercase()).collect(),
             signature_v2: signatures::signature_v2(self.signature_v2),
-            new_buckets: match self.new_buckets.unwrap_or_default() {
-                NewBuckets::Unversioned => VersioningState::Unversioned,
-                NewBuckets::Versioned => VersioningState::Enabled,
-            },
             transitions: match self.lifecycle_transitions.unwrap_or_default() {
                 LifecycleTransitions::Refuse => Transitions::Refused,
                 LifecycleTransitions::Keep => Transitions::Kept,
@@ -80,23 +98,10 @@ impl SettingsSource {
             customer_keys: self.sse_c.unwrap_or_default().into(),
             trusted_proxies: signatures::trusted_proxies(&self.trusted_proxies)?,
             private_issuer: oidc::private_issuer(self.oidc_issuer, self.oidc_ca_file, self.oidc_token_file)?,
-            key_ring: key_ring::key_ring(self.key_ring.as_deref())?,
-            missing_keys: key_ring::missing_keys(self.allow_missing_keys),
-            root_keys: root_keys(self.root_access_key, self.root_secret_key)?,
-            engine: engine(self.engine.as_deref())?,
             inline_bytes: inline_bytes(self.inline_size)?,
-            disk_reserve_bytes: self.disk_reserve.map(|size| size.0),
             erasure_memory_bytes: self.erasure_memory.map_or(ErasureMemory::DEFAULT_BYTES, |size| size.0),
-            garbage_grace: time(self.garbage_grace, 3600),
-            orphan_age: time(self.orphan_age, 86_400),
-            upkeep_interval,
-            stop_notice: time(self.stop_notice, 0),
-            drain: time(self.drain_timeout, 30),
-            maintenance_bytes_per_second: maintenance_rate,
-            cluster,
-            upgrade: if self.hold_upgrade == Some(true) { UpgradeEnd::Held } else { UpgradeEnd::ByItself },
-            confirmed_time: clock::confirmed_time(self.confirm_time.as_deref())?,
-            expected_downtime: time(self.expected_downtime, 0),
+            stop_notice: time(self.stop_notice, Duration::ZERO),
+            drain: time(self.drain_timeout, Duration::from_secs(30)),
             log: log::filter(self.log.as_deref())?,
             log_format: self.log_format.unwrap_or_default(),
             access_log: requests::access_log(self.access_log),
@@ -162,6 +167,7 @@ fn root_keys(access: Option<String>, secret: Option<String>) -> Result<Option<Ro
 mod tests {
     use super::*;
     use esker_gateway::SignatureV2;
+    use esker_node::settings::DataDirs;
     use esker_tls::CertificateFiles;
     use std::path::PathBuf;
 
@@ -188,7 +194,7 @@ mod tests {
 
     #[test]
     fn new_buckets_are_unversioned_unless_the_operator_chooses() {
-        let of = |text: &str| file(text).complete().expect("valid").new_buckets;
+        let of = |text: &str| file(text).complete().expect("valid").node.new_buckets;
         assert_eq!(
             (of(""), of("new_buckets = 'versioned'")),
             (VersioningState::Unversioned, VersioningState::Enabled)
@@ -197,14 +203,17 @@ mod tests {
 
     #[test]
     fn the_file_names_one_data_directory_or_several() {
-        let dirs = |text: &str| file(text).complete().expect("valid").data_dirs;
+        let dirs = |text: &str| file(text).complete().expect("valid").node.data_dirs;
         let others = |dirs: DataDirs| dirs.others.len();
         assert_eq!(dirs("data_dir = '/a,b'").system, PathBuf::from("/a,b"));
         assert_eq!(others(dirs("data_dir = '/a'")), 0);
         assert_eq!(others(dirs("data_dir = ['/a', '/b', '/c']")), 2);
         let flags = SettingsSource { data_dir: vec![PathBuf::from("/x")], ..SettingsSource::default() };
         let settings = flags.or(file("data_dir = ['/a', '/b']")).complete().expect("valid");
-        assert_eq!((settings.data_dirs.system, settings.data_dirs.others.len()), (PathBuf::from("/x"), 0));
+        assert_eq!(
+            (settings.node.data_dirs.system, settings.node.data_dirs.others.len()),
+            (PathBuf::from("/x"), 0)
+        );
     }
 
     #[test]

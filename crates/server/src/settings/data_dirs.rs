@@ -1,54 +1,39 @@
 //! Where data is kept: the system disk's directory, and those of the other disks.
 
-use super::{Settings, SettingsError, invalid};
+use super::{SettingsError, invalid};
+use esker_node::settings::{DataDirs, Settings};
 use esker_types::{NodeRole, NodeRoles};
 use std::path::{Path, PathBuf};
 
 /// More disks than machines have.
 const DIRS_MAX: usize = 64;
 
-/// The data directories of a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DataDirs {
-    /// On the system disk, which has the log, the index, and data.
-    pub(crate) system: PathBuf,
-    /// On the other disks, which have data alone.
-    pub(crate) others: Vec<PathBuf>,
-}
-
-impl DataDirs {
-    pub(super) fn complete(given: &[PathBuf], roles: NodeRoles) -> Result<DataDirs, SettingsError> {
-        let Some((system, others)) = given.split_first() else {
-            return Ok(DataDirs { system: PathBuf::from("./esker-data"), others: Vec::new() });
-        };
-        if !others.is_empty() && !roles.has(NodeRole::Storage) {
-            let what = "more than one, but only the storage role keeps data on further disks";
-            return Err(invalid("data_dir", what));
-        }
-        if given.len() > DIRS_MAX {
-            return Err(invalid("data_dir", format_args!("at most {DIRS_MAX}")));
-        }
-        for (at, dir) in given.iter().enumerate() {
-            let name = dir.display();
-            let inside = |other: &&PathBuf| dir.starts_with(other) || other.starts_with(dir);
-            if let Some(other) = given[..at].iter().find(inside) {
-                return Err(invalid(
-                    "data_dir",
-                    format_args!("{name} and {} lie in one another", other.display()),
-                ));
-            }
-        }
-        if let Some(dir) = others.iter().find(|dir| !can_be_noted(dir)) {
-            let what = format!("{} is no name that can be written in a line of text", dir.display());
-            return Err(invalid("data_dir", what));
-        }
-        Ok(DataDirs { system: system.clone(), others: others.to_vec() })
+pub(super) fn complete(given: &[PathBuf], roles: NodeRoles) -> Result<DataDirs, SettingsError> {
+    let Some((system, others)) = given.split_first() else {
+        return Ok(Settings::default().data_dirs);
+    };
+    if !others.is_empty() && !roles.has(NodeRole::Storage) {
+        let what = "more than one, but only the storage role keeps data on further disks";
+        return Err(invalid("data_dir", what));
     }
-
-    /// The further directories of the node on a `--disk`. Only the first can have any.
-    pub(crate) fn others_of_disk(&self, disk: usize) -> &[PathBuf] {
-        if disk == 0 { &self.others } else { &[] }
+    if given.len() > DIRS_MAX {
+        return Err(invalid("data_dir", format_args!("at most {DIRS_MAX}")));
     }
+    for (at, dir) in given.iter().enumerate() {
+        let name = dir.display();
+        let inside = |other: &&PathBuf| dir.starts_with(other) || other.starts_with(dir);
+        if let Some(other) = given[..at].iter().find(inside) {
+            return Err(invalid(
+                "data_dir",
+                format_args!("{name} and {} lie in one another", other.display()),
+            ));
+        }
+    }
+    if let Some(dir) = others.iter().find(|dir| !can_be_noted(dir)) {
+        let what = format!("{} is no name that can be written in a line of text", dir.display());
+        return Err(invalid("data_dir", what));
+    }
+    Ok(DataDirs { system: system.clone(), others: others.to_vec() })
 }
 
 /// Refuses a state directory that would vanish together with the data.
@@ -79,7 +64,7 @@ mod tests {
 
     fn complete(given: &[&str]) -> Result<DataDirs, SettingsError> {
         let given: Vec<PathBuf> = given.iter().map(PathBuf::from).collect();
-        DataDirs::complete(&given, NodeRoles::ALL)
+        super::complete(&given, NodeRoles::ALL)
     }
 
     #[track_caller]
@@ -107,7 +92,7 @@ mod tests {
         refused(&["/a", "/b\n"], "line of text");
         let gateway = NodeRoles::new([NodeRole::Gateway]).expect("a role");
         let dirs = ["/a", "/b"].map(PathBuf::from);
-        assert!(DataDirs::complete(&dirs, gateway).is_err());
-        assert!(DataDirs::complete(&dirs[..1], gateway).is_ok());
+        assert!(super::complete(&dirs, gateway).is_err());
+        assert!(super::complete(&dirs[..1], gateway).is_ok());
     }
 }

@@ -1,8 +1,9 @@
 //! `--disk`: the disks of a process that has a node for each.
 
-use super::{Beginning, ClusterSettings, SettingsError, SettingsSource, invalid};
+use super::{SettingsError, SettingsSource, invalid};
 use esker_env::OsDisk;
 use esker_index::command::CommandBody;
+use esker_node::settings::{Beginning, ClusterSettings, Disks, SharedDevice};
 use esker_storage::DataDir;
 use esker_types::NodeRole;
 use std::path::{Path, PathBuf};
@@ -11,66 +12,37 @@ const DISKS_MAX: usize = 64;
 /// What the container image sets `ESKER_DATA_DIR` to.
 const IMAGE_DATA_DIR: &str = "/data";
 
-/// The disks of a process.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Disks {
-    /// Absolute, and valid UTF-8. If there are several data directories too, the first of those comes first.
-    pub(crate) paths: Vec<PathBuf>,
-    pub(crate) shared_device: SharedDevice,
-}
-
-/// Whether two disks may be on one device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SharedDevice {
-    Refused,
-    Allowed,
-}
-
-/// What the node on one disk has beyond the settings of its process.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DiskNode {
-    pub(crate) address: String,
-    /// Its siblings, and the nodes that the settings name.
-    pub(crate) others: Vec<String>,
-    /// How many disks share the memory of the process.
-    pub(crate) disks: usize,
-    /// Whether it was restarted because it found its index corrupt.
-    pub(crate) is_restarted: bool,
-}
-
-impl Disks {
-    /// None without `--disk`.
-    pub(super) fn complete(
-        given: &SettingsSource,
-        cluster: &ClusterSettings,
-    ) -> Result<Option<Disks>, SettingsError> {
-        if given.disk.is_empty() {
-            return Ok(None);
-        }
-        check_others(given, cluster)?;
-        // Several data directories are one node, which has yet to be split.
-        let unsplit = if given.data_dir.len() > 1 { given.data_dir.as_slice() } else { &[] };
-        let mut paths: Vec<PathBuf> = Vec::new();
-        for dir in unsplit {
-            paths.push(checked(dir, &paths, cluster).map_err(|why| invalid("data_dir", why))?);
-        }
-        for pattern in &given.disk {
-            for path in expand(pattern).map_err(|why| invalid("disk", why))? {
-                paths.push(checked(&path, &paths, cluster).map_err(|why| invalid("disk", why))?);
-            }
-        }
-        if unsplit.is_empty() {
-            let is_unused = |dir: &Path| matches!(DataDir::has_data(&OsDisk, dir), Ok(false));
-            check_data_dirs(&given.data_dir, &paths, is_unused)?;
-        } else {
-            paths.drain(1..unsplit.len());
-        }
-        let shared_device = match given.allow_shared_device {
-            Some(true) => SharedDevice::Allowed,
-            _ => SharedDevice::Refused,
-        };
-        Ok(Some(Disks { paths, shared_device }))
+/// None without `--disk`.
+pub(super) fn complete(
+    given: &SettingsSource,
+    cluster: &ClusterSettings,
+) -> Result<Option<Disks>, SettingsError> {
+    if given.disk.is_empty() {
+        return Ok(None);
     }
+    check_others(given, cluster)?;
+    // Several data directories are one node, which has yet to be split.
+    let unsplit = if given.data_dir.len() > 1 { given.data_dir.as_slice() } else { &[] };
+    let mut paths: Vec<PathBuf> = Vec::new();
+    for dir in unsplit {
+        paths.push(checked(dir, &paths, cluster).map_err(|why| invalid("data_dir", why))?);
+    }
+    for pattern in &given.disk {
+        for path in expand(pattern).map_err(|why| invalid("disk", why))? {
+            paths.push(checked(&path, &paths, cluster).map_err(|why| invalid("disk", why))?);
+        }
+    }
+    if unsplit.is_empty() {
+        let is_unused = |dir: &Path| matches!(DataDir::has_data(&OsDisk, dir), Ok(false));
+        check_data_dirs(&given.data_dir, &paths, is_unused)?;
+    } else {
+        paths.drain(1..unsplit.len());
+    }
+    let shared_device = match given.allow_shared_device {
+        Some(true) => SharedDevice::Allowed,
+        _ => SharedDevice::Refused,
+    };
+    Ok(Some(Disks { paths, shared_device }))
 }
 
 /// Refuses the settings that don't go with `--disk`.
@@ -160,7 +132,7 @@ mod tests {
 
     fn paths(text: &str) -> Result<Vec<String>, String> {
         let given: SettingsSource = toml::from_str(text).expect(text);
-        let disks = given.complete().map_err(|error| error.to_string())?.disks.expect("there are disks");
+        let disks = given.complete().map_err(|error| error.to_string())?.node.disks.expect("there are disks");
         Ok(disks.paths.iter().map(|path| path.display().to_string()).collect())
     }
 

@@ -81,7 +81,7 @@ mod tests {
             write_atomically(&OsDisk, &file, format!("{secret}\r\n").as_bytes(), Permissions::OwnerOnly)
                 .unwrap();
             let settings = load(&format!("cluster_address = 'a:1'\ncluster_secret_file = {file:?}")).unwrap();
-            assert_eq!(settings.cluster.endpoint.unwrap().secret, secret);
+            assert_eq!(settings.node.cluster.endpoint.unwrap().secret, secret);
             assert_eq!(settings.remarks.concat().contains("byte order mark"), is_marked);
         }
     }
@@ -92,7 +92,7 @@ mod tests {
             load(&format!("root_access_key = {access:?}\nroot_secret_key = {secret:?}"))
         };
         let settings = keys("root", "hunter2hunter2\n").unwrap();
-        assert_eq!(settings.root_keys.unwrap().secret_key, "hunter2hunter2\n");
+        assert_eq!(settings.node.root_keys.unwrap().secret_key, "hunter2hunter2\n");
         let remarks = settings.remarks.concat();
         assert!(remarks.contains("root_secret_key ends with a line break") && !remarks.contains("hunter2"));
         assert!(!keys("root", "two words").unwrap().remarks.concat().contains("root_secret_key"));

@@ -1,15 +1,14 @@
 //! The metrics of the process: which there are, and how they are shown.
 
 use super::{disks, export, process};
-use crate::disks::DiskSet;
 use crate::settings::Settings;
 use esker_metric::{Kind, Metric, label};
+use esker_node::disks::DiskSet;
+use esker_node::probe::HOSTS_WITH_MAJORITY;
 use esker_types::{NodeRole, NodeRoles};
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-
-pub(crate) const HOSTS_WITH_MAJORITY: &str = "esker_cluster_hosts_with_majority";
 
 const HOSTS: &[Metric] = &[Metric::gauge(
     HOSTS_WITH_MAJORITY,
@@ -41,7 +40,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: Some(NodeRole::Gateway), metrics: crate::audit_log::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_metadata::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_wal::METRICS },
-    Part { role: Some(NodeRole::Metadata), metrics: crate::usage::METRICS },
+    Part { role: Some(NodeRole::Metadata), metrics: esker_node::usage::METRICS },
     Part { role: Some(NodeRole::Storage), metrics: esker_storage::METRICS },
     Part { role: Some(NodeRole::Storage), metrics: disks::METRICS },
     Part { role: None, metrics: esker_kv::METRICS },
@@ -49,7 +48,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: None, metrics: HOSTS },
     Part { role: None, metrics: esker_jobs::METRICS },
     Part { role: None, metrics: export::METRICS },
-    Part { role: None, metrics: crate::certificates::METRICS },
+    Part { role: None, metrics: esker_node::certificates::METRICS },
     Part { role: None, metrics: OWN },
     Part { role: None, metrics: process::METRICS },
 ];
@@ -66,8 +65,8 @@ impl Metrics {
     /// Starts to count.
     pub(super) fn start(settings: &Settings) -> Result<Metrics, BuildError> {
         let handle = builder()?.install_recorder()?;
-        register(settings.cluster.roles, settings.disks.is_some());
-        if let Some(disks) = &settings.disks {
+        register(settings.node.cluster.roles, settings.node.disks.is_some());
+        if let Some(disks) = &settings.node.disks {
             esker_metric::label_disks(disks.paths.clone());
         }
         Ok(Metrics { handle, disks: Arc::default() })

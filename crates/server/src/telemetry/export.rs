@@ -3,9 +3,9 @@
 //! Spans wait in a bounded queue for a thread that sends them. If the collector is down or slow they are lost, and
 //! counted: neither a request nor the node's end waits for more than [`FLUSH_TIMEOUT`].
 
-use crate::proposals::host_of;
 use crate::settings::{Collector, Settings};
 use esker_metric::{Metric, label_of};
+use esker_node::proposals::host_of;
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_otlp::{ExporterBuildError, RetryPolicy, WithExportConfig as _, WithTonicConfig as _};
@@ -89,8 +89,8 @@ impl Export {
 
 /// The node, as it tells collectors who it is.
 fn resource(settings: &Settings) -> Resource {
-    let host = host_of(&settings.cluster);
-    let instance = match &settings.cluster.endpoint {
+    let host = host_of(&settings.node.cluster);
+    let instance = match &settings.node.cluster.endpoint {
         Some(endpoint) => endpoint.address.clone(),
         None => format!("{host}/{}", settings.address),
     };

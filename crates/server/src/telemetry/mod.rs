@@ -5,13 +5,14 @@ mod disks;
 mod export;
 mod process;
 
+pub(crate) use catalogue::Metrics;
 #[cfg(test)]
 pub(crate) use catalogue::PARTS;
-pub(crate) use catalogue::{HOSTS_WITH_MAJORITY, Metrics};
 pub(crate) use export::Export;
 
 use crate::settings::{LogFormat, Settings};
 use esker_gateway::{ACCESS_LOG, AccessLog};
+use esker_node::start_error::StartError;
 use esker_rpc::trace::TARGET;
 use metrics_exporter_prometheus::BuildError;
 use opentelemetry_otlp::ExporterBuildError;
@@ -31,6 +32,12 @@ pub(crate) enum TelemetryError {
     Log(#[from] TryInitError),
     #[error(transparent)]
     Metrics(#[from] BuildError),
+}
+
+impl From<TelemetryError> for StartError {
+    fn from(error: TelemetryError) -> StartError {
+        StartError::Telemetry(Box::new(error))
+    }
 }
 
 /// Starts logging to standard error, so that standard output is only what the user asked for; and sending spans, on the

@@ -7,7 +7,7 @@ use super::{File, Finding, Repo};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Folders in `crates/`.
-const CRATES: [&str; 6] = ["cli", "client", "gateway", "jobs", "objects", "server"];
+const CRATES: [&str; 7] = ["cli", "client", "gateway", "jobs", "node", "objects", "server"];
 
 /// For each module, the modules that it imports, and the first file and line where it does.
 type Graph<'a> = BTreeMap<&'a str, BTreeMap<&'a str, (&'a File, usize)>>;

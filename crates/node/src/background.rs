@@ -1,0 +1,146 @@
+//! What a node does in the background: it looks after its own data, and where it leads, after the whole cluster.
+
+use crate::forming::Settled;
+use crate::metadata_client::MetadataClient;
+use crate::open_stores::World;
+
+use crate::settings::Settings;
+use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
+use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
+use esker_gateway::Gateway;
+use esker_jobs::{
+    FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, NetworkSinks, Pacer, UserJobComponents,
+};
+use esker_storage::NodeStore;
+use esker_types::{BlobId, GroupId, NodeId, NodeRole};
+use std::num::{NonZeroU64, NonZeroUsize};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// What the background work needs.
+pub(crate) struct BackgroundParts<'a> {
+    pub(crate) node: NodeId,
+    /// How many nodes it formed its cluster with, itself included; 0 if it joined.
+    pub(crate) peers: usize,
+    pub(crate) access: &'a MetadataClient,
+    pub(crate) nodes: Arc<StorageNodes>,
+    /// None without the storage role.
+    pub(crate) storage: Option<Arc<NodeStore>>,
+    pub(crate) blobs: Arc<ReplicatedStore>,
+    pub(crate) sink: DamageSink,
+    pub(crate) damage: mpsc::Receiver<Damage>,
+}
+
+/// The background work of a node while it runs.
+pub(crate) struct BackgroundWork {
+    pub(crate) background: Arc<Background>,
+    jobs: Jobs,
+    /// Compaction and scrubbing of this node's disks.
+    maintenance: TaskTracker,
+    stop: CancellationToken,
+}
+
+impl BackgroundWork {
+    pub(crate) fn start(
+        parts: BackgroundParts<'_>,
+        settings: &Settings,
+        settled: &Settled,
+        world: &World,
+    ) -> BackgroundWork {
+        let BackgroundParts { node, peers, access, nodes, storage, blobs, sink, damage } = parts;
+        let (stop, maintenance) = (CancellationToken::new(), TaskTracker::new());
+        if let Some(storage) = storage {
+            let token = stop.clone();
+            maintenance.spawn(async move {
+                let report = |blobs: &[BlobId]| {
+                    tracing::error!(?blobs, "found damaged blobs");
+                    blobs.iter().for_each(|blob| sink.report(Damage { node, blob: *blob }));
+                };
+                storage.run_maintenance(&token, report).await;
+            });
+        }
+        maintenance.close();
+        let (proposer, views) = (access.proposer(world), access.views.clone());
+        let replicas = access.replicas.clone();
+        let components = BackgroundComponents {
+            proposer: proposer.clone(),
+            views: views.clone(),
+            nodes: nodes.clone(),
+            damage,
+            client_requests: world.client_requests.clone(),
+            is_voter: Box::new(move || {
+                replicas.as_ref().is_some_and(|replicas| replicas.votes(GroupId::DIRECTORY))
+            }),
+        };
+        let background = Background::start(components, background_settings(settings), &stop);
+        let components = JobComponents {
+            proposer,
+            pacer: access.pacer(),
+            blobs,
+            views,
+            nodes,
+            liveness: background.liveness(),
+            members: Arc::new(access.members()),
+        };
+        let jobs = Jobs::start(&components, job_settings(settings, settled, peers), &stop);
+        BackgroundWork { background: Arc::new(background), jobs, maintenance, stop }
+    }
+
+    /// Stops all of it, and waits.
+    pub(crate) async fn stop(&self) {
+        self.stop.cancel();
+        self.maintenance.wait().await;
+        self.jobs.stopped().await;
+        self.background.stopped().await;
+    }
+}
+
+/// Runs the jobs that act for users beside a gateway, until `stop` is cancelled.
+pub fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &CancellationToken) {
+    let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
+    let (removal_log, sources) = (gateway.removal_log(), Arc::new(HttpSources));
+    let sinks = Arc::new(NetworkSinks(Arc::clone(&objects.clock)));
+    let components = UserJobComponents { objects, local, removal_log, sources, sinks, pacer };
+    let jobs = Jobs::new(stop);
+    gateway.serve_jobs(Arc::new(jobs.start_for_users(components)));
+    // A gateway that stops waits for these tasks, among which are the removals that jobs have under way.
+    gateway.objects().tasks.spawn(async move { jobs.stopped().await });
+}
+
+fn background_settings(settings: &Settings) -> BackgroundSettings {
+    BackgroundSettings {
+        move_bytes_per_second: NonZeroU64::new(settings.cluster.move_bytes_per_second)
+            .unwrap_or(NonZeroU64::MIN),
+        orphan_age: settings.orphan_age,
+        ..BackgroundSettings::default()
+    }
+}
+
+fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSettings {
+    let cluster = &settings.cluster;
+    // Any founder may lead first. After a restart, a disk's node knows at least its siblings and the other processes.
+    let founders = match &settled.begins {
+        Some(members) => members.len(),
+        None => peers.max(cluster.disk_node.as_ref().map_or(0, |node| node.others.len() + 1)),
+    };
+    let expected = match founders > 0 && !cluster.roles.has(NodeRole::Storage) {
+        // The nodes that form the cluster keep no data, and storage nodes join later.
+        true => Some(NonZeroUsize::from(cluster.new_cluster.replicas)),
+        false => NonZeroUsize::new(founders),
+    };
+    let (feeds, defaults) = (FeedTiming::default(), JobSettings::default());
+    JobSettings {
+        upkeep_interval: settings.upkeep_interval,
+        new_buckets: settings.new_buckets,
+        calendar: crate::clock::calendar(),
+        garbage_grace: settings.garbage_grace,
+        orphan_age: settings.orphan_age,
+        nodes_expected: expected.unwrap_or(NonZeroUsize::MIN),
+        lost_after: cluster.lost_after,
+        feeds: Some(FeedTiming { interval: feeds.interval.min(settings.upkeep_interval), ..feeds }),
+        snapshot_interval: defaults.snapshot_interval.map(|interval| interval.min(settings.upkeep_interval)),
+        ..defaults
+    }
+}

@@ -1,0 +1,34 @@
+//! What other nodes and operators ask of this node: who it is, to take part in a cluster, to change the cluster, and
+//! how it is.
+
+mod address;
+mod agreed;
+mod buckets;
+mod changes;
+mod disk_control;
+mod disks;
+mod erasure;
+pub(crate) mod level;
+mod node;
+mod problems;
+mod redundancy;
+mod report;
+mod rivals;
+mod roll_call;
+mod root_keys;
+mod shards;
+mod stakes;
+#[cfg(test)]
+mod testing;
+mod tolerance;
+mod unreadable;
+pub(crate) mod upgrade;
+
+pub(crate) use changes::displaced;
+pub(crate) use esker_client::api::cluster::status;
+pub(crate) use node::Member;
+pub use node::NodeControl;
+pub(crate) use problems::name_of;
+pub(crate) use redundancy::host_majorities;
+pub(crate) use report::{Report, Sources};
+pub use rivals::Rivals;

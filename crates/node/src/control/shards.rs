@@ -1,0 +1,283 @@
+//! Which changes of nodes their shards allow, and when a server may restart (erasure 21, 30, 38). Pure.
+
+use super::changes::Verdict;
+use super::status::Status;
+use esker_client::format::{self, counted};
+use esker_cluster::stripe::{NodeReport, WalkReport};
+use esker_cluster::topology::Topology;
+use esker_cluster::{ClusterView, planning};
+use esker_index::query::ErasureStatus;
+use esker_index::records::ReportSource;
+use esker_rpc::ControlError;
+use esker_types::{Code, ErasureMode, NodeId, NodeRole, NodeState};
+use std::collections::BTreeSet;
+
+fn shards_on(erasure: &ErasureStatus, node: NodeId) -> u64 {
+    erasure.nodes.iter().find(|(holder, _)| *holder == node).map_or(0, |(_, shards)| shards.count)
+}
+
+/// Whether a node may be drained: the chosen code must fit the others, and its shards must have somewhere to go, if
+/// necessary by recoding. The nodes of `absent` disks can take none.
+pub(super) fn drain(
+    view: &ClusterView,
+    erasure: &ErasureStatus,
+    node: NodeId,
+    absent: &BTreeSet<NodeId>,
+) -> Result<(), ControlError> {
+    if view.node(node).is_none_or(|record| !record.info.roles.has(NodeRole::Storage)) {
+        return Ok(());
+    }
+    let refused =
+        |why: String| ControlError::Refused(format!("node {node} can't be drained: without it, {why}"));
+    let after = while_draining(view, node);
+    let topology = after.stripe_topology(|other| absent.contains(&other));
+    let mut codes = Vec::new();
+    if let ErasureMode::Code(code) = view.erasure().settings.mode {
+        codes.push(code);
+    }
+    let has_shards = shards_on(erasure, node) > 0;
+    for (old, _) in erasure.codes.iter().filter(|_| has_shards) {
+        let successor = topology.shares(*old).err().and_then(|_| planning::successor(&after, *old));
+        codes.push(successor.unwrap_or(*old));
+    }
+    for code in codes {
+        if let Err(misfit) = topology.shares(code) {
+            let command = misfit.alternative().map(|code| {
+                let consent = if code.parity() == 1 { " --accept-single-parity" } else { "" };
+                format!(". To recode: esker admin cluster set --erasure {code}{consent}")
+            });
+            return Err(refused(format!("the erasure code {misfit}{}", command.unwrap_or_default())));
+        }
+        if has_shards && topology.choose(code, |_| Some(0)).is_none() {
+            return Err(refused(format!(
+                "too few working disks are left for the erasure code {code}. Bring back or replace the failed and missing \
+                 disks first (esker admin disk list), or add a disk"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Whether the other nodes have room for the stripes that a drain recodes. `spare_bytes` is none where it is not known.
+pub(super) fn room_to_recode(
+    view: &ClusterView,
+    erasure: &ErasureStatus,
+    node: NodeId,
+    spare_bytes: &dyn Fn(NodeId) -> Option<u64>,
+) -> Result<(), ControlError> {
+    let after = while_draining(view, node);
+    let topology = after.stripe_topology(|_| false);
+    let stored = |code: Code, bytes: u64| bytes / code.data() as u64 * code.width() as u64;
+    let (mut old_bytes, mut new_bytes) = (0, 0);
+    // `auto` may narrow although the old code still fits, and its stripes then follow within a day.
+    let narrower = after.code().filter(|new| Some(*new) != view.code());
+    let is_recoded =
+        |old: Code| topology.shares(old).is_err() || narrower.is_some_and(|new| new.data() < old.data());
+    for (old, blobs) in erasure.codes.iter().filter(|(old, _)| is_recoded(*old)) {
+        old_bytes += stored(*old, blobs.bytes);
+        new_bytes += stored(planning::successor(&after, *old).unwrap_or(*old), blobs.bytes);
+    }
+    let Some((_, leaving)) = erasure.nodes.iter().find(|(holder, _)| *holder == node && old_bytes > 0) else {
+        return Ok(());
+    };
+    let needed = (new_bytes + leaving.bytes).saturating_sub(old_bytes);
+    let stays = |other: &NodeId| after.node(*other).is_some_and(|record| record.state == NodeState::Active);
+    let spare: Option<u64> = after.storage_nodes().into_iter().filter(stays).map(spare_bytes).sum();
+    match spare.filter(|spare| *spare < needed) {
+        None => Ok(()),
+        Some(spare) => Err(ControlError::Refused(format!(
+            "node {node} can't be drained: recoding for fewer nodes needs {} more on the others, which can spare {}. Add \
+             a node or delete data first",
+            format::bytes(needed),
+            format::bytes(spare)
+        ))),
+    }
+}
+
+/// The nodes and settings as they would be.
+fn while_draining(view: &ClusterView, node: NodeId) -> ClusterView {
+    let mut nodes = view.nodes().to_vec();
+    for (_, record) in nodes.iter_mut().filter(|(other, _)| *other == node) {
+        record.state = NodeState::Draining;
+    }
+    let topology =
+        Topology { version: view.version(), settings: view.settings(), nodes, placements: Vec::new() };
+    ClusterView::with_erasure(topology, view.erasure())
+}
+
+/// Whether a node may be removed. The index checks this again, since an upload may still commit a shard.
+pub(super) fn remove(erasure: &ErasureStatus, node: NodeId, verdict: Verdict) -> Result<(), ControlError> {
+    let (shards, walk) = (shards_on(erasure, node), WalkReport::of(erasure));
+    // Lost stripes may name a removed node for good.
+    if shards == 0 || verdict == Verdict::Done {
+        return Ok(());
+    }
+    let remedy = if walk.started_at <= walk.finished_at && shards <= walk.stuck_shards {
+        format!(
+            "shards of lost stripes can't always be moved. If these stay, run esker accept-loss, stop the node, and run \
+             esker admin node replace {node}"
+        )
+    } else {
+        "try again when they have moved (esker admin erasure status)".to_owned()
+    };
+    Err(ControlError::Refused(format!(
+        "node {node} still holds {}: {remedy}",
+        counted(shards, "shard", "shards")
+    )))
+}
+
+/// Adds the nodes' shards to a status, and what stripes mean for a restart. `erasure` is none if the index did not answer.
+pub(super) fn complete(status: &mut Status, erasure: Option<&ErasureStatus>) {
+    let Some(erasure) = erasure else {
+        status.restart_hindrances.push("it is not known whether stripes lack shards".to_owned());
+        return;
+    };
+    for (holder, shards) in &erasure.nodes {
+        let id = holder.to_string();
+        status.nodes.iter_mut().filter(|node| node.id == id).for_each(|node| node.shards = shards.count);
+    }
+    if erasure.codes.is_empty() {
+        return;
+    }
+    let report = WalkReport::of(erasure);
+    let is_walk_wanted = erasure.reports.iter().any(|(source, record)| {
+        *source != ReportSource::Walk && NodeReport::from_record(record).walk_wanted_at > report.started_at
+    });
+    status.stripes_on_one_server = report.on_one_server;
+    if !report.is_surveyed() || report.stripes == 0 || is_walk_wanted {
+        status.restart_hindrances.push("stripes are being checked for missing shards".to_owned());
+    } else if report.restart_blockers > 0 {
+        status.restart_hindrances.push(format!(
+            "restarting a server would leave {} unreadable, until shards are rebuilt or moved",
+            counted(report.restart_blockers, "stripe", "stripes")
+        ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::status::Node;
+    use esker_cluster::topology::NodeRecord;
+    use esker_index::records::{ErasureRecord, ReportRecord, Tally};
+    use esker_types::{ClusterSettings, ErasureSettings, NodeInfo, NodeRoles, Timestamp};
+
+    const REMOVAL: Verdict = Verdict::Propose(NodeState::Removed);
+
+    /// Stripes of these codes, with seven shards on node 1.
+    fn stripes(codes: &[&str]) -> ErasureStatus {
+        let tally = Tally { count: 7, bytes: 7 << 20 };
+        ErasureStatus {
+            nodes: codes.iter().take(1).map(|_| (NodeId(1), tally)).collect(),
+            codes: codes.iter().map(|code| (code.parse().unwrap(), tally)).collect(),
+            ..ErasureStatus::default()
+        }
+    }
+
+    fn cluster(machines: u64, mode: &str) -> ClusterView {
+        let node = |id: u64| {
+            let (address, host) = (format!("{id}:1"), id.to_string());
+            let info = NodeInfo { address, roles: NodeRoles::ALL, zone: String::new(), host, weight: 1 };
+            (NodeId(id), NodeRecord { info, state: NodeState::Active })
+        };
+        let nodes = (1..=machines).map(node).collect();
+        let topology =
+            Topology { version: 1, settings: ClusterSettings::default(), nodes, placements: Vec::new() };
+        let settings = ErasureSettings { mode: mode.parse().unwrap(), ..ErasureSettings::default() };
+        ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true })
+    }
+
+    /// Why node 1 of so many machines may not be drained; empty if it may.
+    fn refusal(machines: u64, mode: &str, codes: &[&str], absent: &[u64]) -> String {
+        let view = cluster(machines, mode);
+        let absent = absent.iter().copied().map(NodeId).collect();
+        drain(&view, &stripes(codes), NodeId(1), &absent)
+            .err()
+            .map(|error| error.to_string())
+            .unwrap_or_default()
+    }
+
+    #[test]
+    fn a_drain_needs_a_code_that_fits_the_other_nodes() {
+        assert_eq!(refusal(7, "4+2", &["4+2"], &[]), "");
+        for (mode, codes) in [("4+2", &["4+2"][..]), ("4+2", &[]), ("off", &["2+2", "4+2"])] {
+            let why = refusal(6, mode, codes, &[]);
+            assert!(why.contains("but the cluster has 5") && why.ends_with("--erasure 3+2"), "{why}");
+        }
+        assert_eq!(refusal(6, "3+2", &["4+2"], &[]), "", "the stripes are recoded");
+        assert_eq!(refusal(6, "auto", &["4+2"], &[]), "");
+        assert_eq!(refusal(4, "auto", &["2+2"], &[]), "", "to three copies");
+        assert_eq!(refusal(3, "off", &[], &[]), "");
+        assert!(refusal(7, "4+2", &["4+2"], &[2]).contains("too few working disks"));
+        assert_eq!(refusal(7, "4+2", &["4+2"], &[1]), "", "a failed disk itself may be drained");
+    }
+
+    #[test]
+    fn a_drain_that_recodes_needs_room_for_the_new_code() {
+        let tally = |mebibytes: u64| Tally { count: 1, bytes: mebibytes << 20 };
+        let (nodes, codes) = (vec![(NodeId(1), tally(30))], vec![("2+2".parse().unwrap(), tally(60))]);
+        let erasure = ErasureStatus { nodes, codes, ..ErasureStatus::default() };
+        let fits = |machines, spare: Option<u64>| {
+            room_to_recode(&cluster(machines, "auto"), &erasure, NodeId(1), &|_| spare).is_ok()
+        };
+        assert!(fits(4, Some(30 << 20)) && !fits(4, Some(29 << 20)), "each of three goes from 30 to 60 MiB");
+        assert!(fits(4, None) && fits(5, Some(0)));
+        let wide = ErasureStatus { codes: vec![("6+2".parse().unwrap(), tally(60))], ..erasure.clone() };
+        let fits =
+            |machines| room_to_recode(&cluster(machines, "auto"), &wide, NodeId(1), &|_| Some(0)).is_ok();
+        assert!(fits(10) && !fits(9), "6+2 fits eight nodes, but auto takes 4+2");
+    }
+
+    #[test]
+    fn a_drain_that_lost_stripes_hold_up_names_the_way_out() {
+        let names_it = |stuck_shards, started_at| {
+            let walk =
+                WalkReport { stuck_shards, started_at, finished_at: Timestamp(2), ..WalkReport::default() };
+            let reports =
+                vec![(ReportSource::Walk, ReportRecord { at: started_at, figures: walk.figures() })];
+            let refusal =
+                remove(&ErasureStatus { reports, ..stripes(&["4+2"]) }, NodeId(1), REMOVAL).unwrap_err();
+            refusal.to_string().contains("accept-loss")
+        };
+        assert!(names_it(7, Timestamp(1)));
+        assert!(!names_it(6, Timestamp(1)), "another shard is still to move");
+        assert!(!names_it(7, Timestamp(3)), "the walk may still copy them");
+    }
+
+    #[test]
+    fn a_node_leaves_only_when_it_has_no_shards() {
+        assert!(
+            remove(&stripes(&["4+2"]), NodeId(1), REMOVAL)
+                .unwrap_err()
+                .to_string()
+                .contains("still holds 7 shards")
+        );
+        assert_eq!(remove(&stripes(&["4+2"]), NodeId(2), REMOVAL), Ok(()));
+        assert_eq!(remove(&stripes(&["4+2"]), NodeId(1), Verdict::Done), Ok(()), "it was removed already");
+    }
+
+    #[test]
+    fn a_restart_waits_for_a_current_count_and_for_repairs_but_not_for_more_machines() {
+        let status = |walk: WalkReport, wanted_at: u64| {
+            let node = NodeReport { walk_wanted_at: Timestamp(wanted_at), ..NodeReport::default() };
+            let reports =
+                [(ReportSource::Walk, walk.figures()), (ReportSource::Node(NodeId(1)), node.figures())];
+            let reports =
+                reports.map(|(source, figures)| (source, ReportRecord { at: Timestamp(9), figures }));
+            let nodes = vec![Node { id: NodeId(1).to_string(), ..Node::default() }];
+            let mut status = Status { nodes, ..Status::default() };
+            complete(&mut status, Some(&ErasureStatus { reports: reports.to_vec(), ..stripes(&["2+1"]) }));
+            status
+        };
+        let waits = |walk, wanted_at| status(walk, wanted_at).restart_hindrances.concat();
+        let good =
+            WalkReport { started_at: Timestamp(5), counted_digest: 1, stripes: 7, ..WalkReport::default() };
+        assert_eq!((waits(good, 4), status(good, 0).nodes[0].shards), (String::new(), 7));
+        assert!(waits(WalkReport { restart_blockers: 2, ..good }, 0).contains("2 stripes unreadable"));
+        assert!(waits(WalkReport { counted_digest: 0, ..good }, 0).contains("being checked"));
+        assert_eq!(waits(WalkReport { started_at: Timestamp(7), ..good }, 0), "", "a retry");
+        assert!(waits(good, 8).contains("being checked"));
+        let one_machine = status(WalkReport { on_one_server: 7, ..good }, 0);
+        assert_eq!((one_machine.restart_hindrances.len(), one_machine.stripes_on_one_server), (0, 7));
+    }
+}

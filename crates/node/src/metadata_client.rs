@@ -1,0 +1,152 @@
+//! A node's way to the metadata layer: its own replicas, or those of other nodes.
+
+use crate::address_book::AddressBook;
+use crate::directory::Directory;
+use crate::forming::Settled;
+use crate::metadata;
+use crate::node_network::Others;
+use crate::open_stores::World;
+
+use crate::unjoined_node::UnjoinedNode;
+use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
+use esker_env::Clock;
+use esker_jobs::{Pacer, RaftMembers};
+use esker_metadata::{MetadataHandle, MetadataNode};
+use esker_rpc::grpc::RemoteMetadata;
+use esker_rpc::transport::Network;
+use esker_rpc::{Metadata, Proposer};
+use esker_storage::DataDir;
+use esker_types::{ClusterId, GroupId, NodeId};
+use std::future::Future;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+/// The metadata layer, here or elsewhere, and the cluster's topology as it tells it.
+pub struct MetadataClient {
+    pub(crate) metadata: Arc<dyn Metadata>,
+    /// This node's own replicas; none without the metadata role.
+    pub(crate) replicas: Option<MetadataHandle>,
+    /// The cluster's time, as near as it is known here.
+    pub clock: Arc<dyn Clock>,
+    pub(crate) views: ViewHandle,
+    /// What goes on as long as the node does.
+    tasks: Vec<JoinHandle<()>>,
+    stop: CancellationToken,
+}
+
+/// What it takes to ask other nodes' replicas.
+pub struct RemoteParts {
+    cluster: ClusterId,
+    pub(crate) dir: Arc<DataDir>,
+    pub(crate) network: Network,
+    address_book: Arc<AddressBook>,
+}
+
+impl RemoteParts {
+    /// The parts of a node that knows its cluster.
+    pub fn of(unjoined_node: &UnjoinedNode, settled: &Settled) -> RemoteParts {
+        let UnjoinedNode { dir, network, address_book, .. } = unjoined_node;
+        let (dir, network, address_book) = (dir.clone(), network.clone(), address_book.clone());
+        RemoteParts { cluster: settled.cluster, dir, network, address_book }
+    }
+}
+
+/// The members of group 0 as this node's replica knows them.
+pub(crate) struct GroupMembers(Option<MetadataHandle>);
+
+impl RaftMembers for GroupMembers {
+    fn contains(&self, node: NodeId) -> bool {
+        let Some(replicas) = &self.0 else { return true };
+        let status = replicas.status(GroupId::DIRECTORY);
+        status.map_or(true, |status| status.voters.contains(&node) || status.learners.contains(&node))
+    }
+}
+
+impl MetadataClient {
+    pub(crate) fn start(
+        unjoined_node: &UnjoinedNode,
+        settled: &Settled,
+        own: Option<&MetadataNode>,
+        world: &World,
+    ) -> MetadataClient {
+        match own {
+            Some(own) => MetadataClient::here(unjoined_node, own.handle().clone(), world),
+            None => MetadataClient::elsewhere(&RemoteParts::of(unjoined_node, settled)),
+        }
+    }
+
+    fn here(unjoined_node: &UnjoinedNode, replicas: MetadataHandle, world: &World) -> MetadataClient {
+        let (metadata, clock) = (Arc::new(replicas.clone()), replicas.group_clock());
+        // Nodes without replicas may ask this one from now on.
+        unjoined_node.clock.open(clock.clone());
+        unjoined_node.metadata.open(Arc::new(replicas.local()));
+        let mut access = MetadataClient::over(metadata, clock);
+        let (dir, disk) = (unjoined_node.dir.clone(), world.disk.clone());
+        access.go_on(metadata::remember_begin(replicas.clone(), dir, disk));
+        access.replicas = Some(replicas);
+        access
+    }
+
+    pub(crate) fn elsewhere(parts: &RemoteParts) -> MetadataClient {
+        let (members, known) = watch::channel(Vec::new());
+        let metadata = RemoteMetadata::new(parts.network.clone(), known);
+        // The directory was marked after the groups had reached it. Until somebody answers, the gateway would believe that there
+        // are no users yet, and take them for strangers.
+        let metadata = Arc::new(metadata.at_level(parts.dir.level()));
+        let clock = metadata.clock();
+        let mut access = MetadataClient::over(metadata.clone(), clock);
+        let directory = Directory {
+            cluster: parts.cluster,
+            node: parts.dir.node(),
+            peers: Arc::new(Others(parts.network.clone())),
+            address_book: parts.address_book.clone(),
+            views: access.views.clone(),
+            members,
+            metadata,
+        };
+        access.go_on(directory.follow());
+        access
+    }
+
+    fn over(metadata: Arc<dyn Metadata>, clock: Arc<dyn Clock>) -> MetadataClient {
+        let stop = CancellationToken::new();
+        let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
+        let tasks = vec![tokio::spawn(keeper.run(stop.clone()))];
+        MetadataClient { metadata, replicas: None, clock, views, tasks, stop }
+    }
+
+    /// What this node proposes and asks for itself.
+    pub(crate) fn proposer(&self, world: &World) -> Proposer {
+        Proposer::new(self.metadata.clone(), self.clock.clone(), world.random.clone())
+    }
+
+    /// Detects client load by this node's logs.
+    pub fn pacer(&self) -> Pacer {
+        let replicas = self.replicas.clone();
+        Pacer::new(move |group| replicas.as_ref()?.status(group).ok()?.last_log_index)
+    }
+
+    /// The members of the Raft groups.
+    pub(crate) fn members(&self) -> GroupMembers {
+        GroupMembers(self.replicas.clone())
+    }
+
+    /// Runs a task until the node stops.
+    pub(crate) fn go_on(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        let stop = self.stop.clone();
+        self.tasks.push(tokio::spawn(async move {
+            stop.run_until_cancelled(task).await;
+        }));
+    }
+
+    /// Stops what goes on.
+    pub(crate) async fn stop(self) -> Result<(), tokio::task::JoinError> {
+        self.stop.cancel();
+        for task in self.tasks {
+            task.await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,521 @@
+//! A node: its roles, started from the bottom up and stopped from the top down.
+
+use crate::background::{self, BackgroundWork};
+use crate::backup_service::BackupService;
+use crate::control::{Member, Report, Rivals, Sources, level, name_of};
+use crate::damaged_index;
+use crate::first_code;
+use crate::forming::{Answer, Settled, ask};
+use crate::identity_key::{InForce, KeyKeeper};
+use crate::index_scrub::IndexScrub;
+use crate::key_ring::{RingKeeper, RingWatch};
+use crate::metadata;
+use crate::metadata_client::MetadataClient;
+use crate::node_network::Others;
+use crate::open_stores::{self, Opened, Words, World};
+use crate::proposals::{Proposals, node_info};
+use crate::register::Registrar;
+use crate::root::{Agreement, OwnKeys, RootRow, Settling};
+use crate::settings::{Settings, UpgradeEnd};
+use crate::start_error::StartError;
+use crate::stop::{Dismissal, Ends};
+use crate::unjoined_node::UnjoinedNode;
+use esker_client::api::cluster::upgrade::COMMAND;
+use esker_cluster::background::Background;
+use esker_cluster::stripe::Census;
+use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions};
+use esker_env::Clock;
+use esker_gateway::IdentityKeys;
+use esker_index::command::{CommandBody, SetClusterSettings};
+use esker_jobs::Pacer;
+use esker_kv::Engine;
+use esker_metadata::MetadataNode;
+use esker_rpc::transport::NodeAddress;
+use esker_rpc::{BlobStore, Control, Metadata};
+use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
+use esker_types::{ErasureMode, FormatLevel, NodeRole};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// Reports of damaged replicas that may wait.
+pub const DAMAGE_ROOM: usize = 1024;
+/// Between two attempts to write down what a new cluster agrees on.
+const PAUSE: Duration = Duration::from_millis(300);
+/// For one attempt to read the topology.
+const TOPOLOGY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A running node, but for its gateway.
+pub struct Node {
+    unjoined_node: UnjoinedNode,
+    pub engine: Option<Arc<dyn Engine>>,
+    scrub: Option<IndexScrub>,
+    metadata: Option<MetadataNode>,
+    access: MetadataClient,
+    pub storage: Option<Arc<NodeStore>>,
+    blobs: Arc<ReplicatedStore>,
+    /// Takes reports of replicas that need repair.
+    pub damage: DamageSink,
+    pub rivals: Arc<Rivals>,
+    background: BackgroundWork,
+    identity_key: InForce,
+    root_keys: RootRow,
+    failure: Option<watch::Receiver<Option<String>>>,
+    gone: watch::Receiver<Option<Dismissal>>,
+}
+
+/// What a gateway needs of the nodes of its process.
+pub struct Backend {
+    pub metadata: Arc<dyn Metadata>,
+    pub blobs: Arc<dyn BlobStore>,
+    pub identity_keys: Arc<dyn IdentityKeys>,
+    pub clock: Arc<dyn Clock>,
+    pub control: Arc<dyn Control>,
+    pub pacer: Pacer,
+}
+
+impl Node {
+    /// Starts the roles of a node that belongs to a cluster.
+    pub(crate) async fn start(
+        mut unjoined_node: UnjoinedNode,
+        settled: &Settled,
+        settings: &Settings,
+        world: &World,
+        words: &Words,
+    ) -> Result<Node, StartError> {
+        let others = unjoined_node.address_book.all();
+        let opened = {
+            let (settings, world, dir) = (settings.clone(), world.clone(), unjoined_node.dir.clone());
+            let (words, others) = (words.clone(), others.clone());
+            let open = move || open_stores::roles(&settings, &words, &world, &dir, &others);
+            tokio::task::spawn_blocking(open).await??
+        };
+        let Opened { engine, index, wal, storage } = opened;
+        let scrub =
+            |engine| IndexScrub::start(engine, settings.maintenance_bytes_per_second, !others.is_empty());
+        let scrub = engine.clone().map(scrub).transpose().map_err(StartError::Runtime)?;
+        let peers = Others(unjoined_node.network.clone());
+        let known_nodes = damaged_index::helpers(index, &peers, &others, settled.cluster).await;
+        let incoming = unjoined_node.services.as_mut().and_then(|services| services.raft.take());
+        let metadata = match (wal, &engine) {
+            (Some(wal), Some(engine)) => {
+                let (engine, network) = (engine.clone(), unjoined_node.network.clone());
+                let parts = metadata::MetadataParts { wal, engine, network, incoming, index, known_nodes };
+                Some(metadata::start(settings, world, &unjoined_node.dir, settled, parts).await?)
+            }
+            _ => None,
+        };
+        damaged_index::forget(index, &unjoined_node.dir).await?;
+        let mut access = MetadataClient::start(&unjoined_node, settled, metadata.as_ref(), world);
+        let failure = access.replicas.clone().map(|replicas| {
+            let ((report, reported), dir) =
+                (tokio::sync::watch::channel(None), unjoined_node.dir.path().to_owned());
+            access.go_on(crate::diverged::report_failure(replicas, world.disk.clone(), dir, report));
+            reported
+        });
+        if let Some(storage) = &storage {
+            let (offered, dir) = (unjoined_node.storage.clone(), unjoined_node.dir.clone());
+            crate::lost_fences::offer(storage.clone(), offered, world.disk.clone(), dir, &mut access)?;
+        }
+        let registrar =
+            Arc::new(registrar(&unjoined_node, settled, settings, world, &access, storage.as_ref())?);
+        let is_restart = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
+        tokio::select! {
+            taken = take_in(&unjoined_node, settled, settings, world, &registrar) => taken?,
+            error = damaged_index::blocks_start(engine.as_deref().filter(|_| others.is_empty())) => return Err(error),
+        }
+        let (given, gone) = watch::channel(None);
+        access.go_on(follow(registrar.clone(), given));
+
+        if settled.begins.is_none() {
+            end_upgrade(&unjoined_node, settled, settings, world, &registrar).await;
+        }
+        if let Some(given) = settings.cluster.new_cluster.erasure {
+            let delay = if is_restart { Duration::ZERO } else { first_code::FORMING_TIME };
+            access.go_on(first_code::warn_if_ignored(given, delay, access.views.clone()));
+        }
+        access.go_on(level::follow(
+            registrar.proposals.clone(),
+            unjoined_node.dir.clone(),
+            world.disk.clone(),
+            unjoined_node.plain_calls.clone(),
+        ));
+
+        let identity_key = InForce::default();
+        let keeper = Arc::new(KeyKeeper {
+            in_force: identity_key.clone(),
+            node: unjoined_node.dir.node(),
+            dir: unjoined_node.dir.path().to_owned(),
+            disk: world.disk.clone(),
+            random: world.random.clone(),
+            metadata: access.metadata.clone(),
+            proposals: registrar.proposals.clone(),
+            views: access.views.clone(),
+            peers: registrar.peers.clone(),
+            plain_calls: unjoined_node.plain_calls.clone(),
+            has_peers: !settings.cluster.address().is_empty(),
+        });
+        access.go_on(keeper.clone().run());
+
+        let node = unjoined_node.dir.node();
+        let root_keys = RootRow {
+            metadata: access.metadata.clone(),
+            proposals: registrar.proposals.clone(),
+            identity_key: identity_key.clone(),
+            clock: access.clock.clone(),
+            random: world.random.clone(),
+            node: name_of(node, &(registrar.info)().address),
+            is_alone: settings.cluster.endpoint.is_none(),
+        };
+        let worker = unjoined_node.storage.worker.clone();
+        let own = storage.clone().map(|storage| OwnStorage {
+            node,
+            storage: storage.clone(),
+            losses: storage,
+            worker,
+        });
+        let nodes = Arc::new(StorageNodes::new(own, unjoined_node.dial.clone(), HealthOptions::default()));
+        let (sink, damage) = DamageSink::channel(DAMAGE_ROOM);
+        let options = StoreOptions::default();
+        let blobs = Arc::new(
+            ReplicatedStore::new(
+                access.proposer(world),
+                access.views.clone(),
+                nodes.clone(),
+                sink.clone(),
+                options,
+            )
+            .with_erasure_memory(world.erasure_memory.clone()),
+        );
+        let parts = background::BackgroundParts {
+            node,
+            peers: unjoined_node.founding.own().peers.len(),
+            access: &access,
+            nodes: nodes.clone(),
+            storage: storage.clone(),
+            blobs: blobs.clone(),
+            sink: sink.clone(),
+            damage,
+        };
+        let background = BackgroundWork::start(parts, settings, settled, world);
+        let liveness = background.background.liveness();
+        let census = Census { proposer: access.proposer(world), nodes: nodes.clone(), liveness };
+        let report = Report::new(Sources {
+            cluster: settled.cluster,
+            node,
+            views: access.views.clone(),
+            metadata: access.metadata.clone(),
+            replicas: access.replicas.clone(),
+            engine: engine.clone(),
+
+            background: background.background.clone(),
+            census: census.clone(),
+            clock: access.clock.clone(),
+            address_book: unjoined_node.address_book.clone(),
+        });
+        let proposals = registrar.proposals.clone();
+        let claims = unjoined_node.network.identity().cluster.claims().clone();
+        let rivals = Arc::new(Rivals::new(claims, access.views.clone()));
+        unjoined_node.control.become_member(Member {
+            backups: Arc::new(BackupService {
+                cluster: settled.cluster,
+                proposer: access.proposer(world),
+                replicas: access.replicas.clone(),
+                views: access.views.clone(),
+                network: unjoined_node.network.clone(),
+                blobs: blobs.clone(),
+                loss_check: esker_cluster::LossCheck {
+                    views: access.views.clone(),
+                    nodes,
+                    rows: blobs.stripe_rows().clone(),
+                },
+                suspects: crate::backup_suspects::Suspects::default(),
+                directory_created: crate::backup_service::creation_time(&settings.data_dirs.system),
+            }),
+            proposals,
+            views: access.views.clone(),
+            report,
+            rivals: rivals.clone(),
+            census,
+            identity_key: keeper,
+            root_keys: root_keys.clone(),
+            plain_calls: unjoined_node.plain_calls.clone(),
+        });
+        access.go_on(unjoined_node.control.clone().watch_disks());
+        access.go_on(unjoined_node.control.clone().call_roll());
+        Ok(Node {
+            unjoined_node,
+            engine,
+            scrub,
+            metadata,
+            access,
+            storage,
+            blobs,
+            damage: sink,
+            rivals,
+            background,
+            identity_key,
+            root_keys,
+            failure,
+            gone,
+        })
+    }
+
+    pub fn access(&self) -> &MetadataClient {
+        &self.access
+    }
+
+    /// What the gateway works with if this is the only node of its process.
+    pub fn backend(&self) -> Backend {
+        Backend {
+            metadata: self.access.metadata.clone(),
+            blobs: self.blobs.clone(),
+            identity_keys: Arc::new(self.identity_key()),
+            clock: self.access.clock.clone(),
+            control: self.control(),
+            pacer: self.access.pacer(),
+        }
+    }
+
+    /// What the node does in the background, and what it hears of other nodes by that.
+    pub(crate) fn background(&self) -> Arc<Background> {
+        self.background.background.clone()
+    }
+
+    /// What opens the secrets of users' access keys, once the node has it.
+    pub(crate) fn identity_key(&self) -> InForce {
+        self.identity_key.clone()
+    }
+
+    /// The cluster's root keys.
+    pub fn root_keys(&self) -> &RootRow {
+        &self.root_keys
+    }
+
+    /// Brings this node's own root keys and the cluster's together. What comes of it is told once it is known.
+    pub(crate) fn agree_on_root_keys(
+        &mut self,
+        own: Option<OwnKeys>,
+        settled: &Settled,
+        world: &World,
+    ) -> watch::Receiver<Option<Agreement>> {
+        let (agreed, agreement) = watch::channel(None);
+        let dir = &self.unjoined_node.dir;
+        let settling = Settling {
+            row: self.root_keys.clone(),
+            own,
+            is_old: dir.origin() == Origin::Found,
+            founds: settled.begins.is_some(),
+            data_dir: dir.path().to_owned(),
+            disk: world.disk.clone(),
+        };
+        self.access.go_on(settling.run(agreed));
+        agreement
+    }
+
+    /// Keeps comparing the gateway's key ring with what the cluster needs.
+    pub(crate) fn watch_key_ring(&mut self, settings: &Settings, world: &World) -> RingWatch {
+        let (state, watch) = watch::channel(None);
+        if settings.cluster.roles.has(NodeRole::Gateway) {
+            let proposals = Proposals(self.access.proposer(world));
+            let keeper = RingKeeper::new(settings, self.unjoined_node.dir.node(), &self.access, proposals);
+            self.access.go_on(keeper.run(state));
+        }
+        watch
+    }
+
+    /// What operators ask of the node.
+    pub fn control(&self) -> Arc<dyn Control> {
+        self.unjoined_node.control.clone()
+    }
+
+    /// Whether the cluster knew the node before this start.
+    pub fn origin(&self) -> Origin {
+        self.unjoined_node.dir.origin()
+    }
+
+    /// What can end the node from within.
+    pub fn ends(&self) -> Ends {
+        Ends::Node { failure: self.failure.clone(), gone: self.gone.clone() }
+    }
+
+    /// Waits until the node should restart to rebuild its index.
+    pub async fn rebuild_due(&self) {
+        let Some(engine) = &self.engine else { return std::future::pending().await };
+        let UnjoinedNode { dir, network, address_book, .. } = &self.unjoined_node;
+        let (replicas, peers) = (self.access.replicas.as_ref(), Others(network.clone()));
+        damaged_index::rebuild_due(&**engine, dir.node(), replicas, &peers, address_book).await;
+    }
+
+    /// Stops everything that is done in the background. The node still answers other nodes.
+    pub async fn stop_background(&self) {
+        self.background.stop().await;
+    }
+
+    /// Hands leadership over, leaves the network, and closes what is on disk.
+    pub async fn close(self) -> Result<(), StartError> {
+        let Node { unjoined_node, engine, scrub, metadata, access, storage, .. } = self;
+        drop(scrub);
+        access.stop().await?;
+        if let Some(metadata) = metadata {
+            metadata.shutdown().await?;
+        }
+        if let Some(services) = unjoined_node.services {
+            services.stop.cancel();
+            services.serving.await?;
+        }
+        if let Some(storage) = storage {
+            storage.close().await?;
+        }
+        if let Some(engine) = engine {
+            tokio::task::spawn_blocking(move || engine.sync()).await??;
+        }
+        tracing::info!("stopped");
+        Ok(())
+    }
+}
+
+fn registrar(
+    unjoined_node: &UnjoinedNode,
+    settled: &Settled,
+    settings: &Settings,
+    world: &World,
+    access: &MetadataClient,
+    storage: Option<&Arc<NodeStore>>,
+) -> Result<Registrar, StartError> {
+    let space = world.disk.space(unjoined_node.dir.path()).map_err(DataDirError::Disk)?;
+    let (cluster, storage) = (settings.cluster.clone(), storage.cloned());
+    let info = move || {
+        // A disk that fails makes the node's share of the data smaller.
+        let disks = storage.as_ref().and_then(|storage| storage.capacity_bytes().ok());
+        node_info(&cluster, disks.unwrap_or(space.total_bytes))
+    };
+    Ok(Registrar {
+        cluster: settled.cluster,
+        node: unjoined_node.dir.node(),
+        info: Box::new(info),
+        proposals: Proposals(access.proposer(world)),
+        views: access.views.clone(),
+        peers: Arc::new(Others(unjoined_node.network.clone())),
+        address_book: unjoined_node.address_book.clone(),
+        replicas: access.replicas.clone(),
+        waiting: unjoined_node.waiting.clone(),
+    })
+}
+
+/// Waits until the cluster knows the node, if it does not yet; a member need not wait for the others.
+async fn take_in(
+    unjoined_node: &UnjoinedNode,
+    settled: &Settled,
+    settings: &Settings,
+    world: &World,
+    registrar: &Registrar,
+) -> Result<(), StartError> {
+    let alone = settings.cluster.address().is_empty();
+    let member = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
+    if member && !alone {
+        return Ok(());
+    }
+    let given = settings.cluster.new_cluster;
+    if let Some(founders) = &settled.begins {
+        let agreed = given.agreed(founders.iter().map(|(_, address)| address.as_str()));
+        let agreed = CommandBody::from(SetClusterSettings { settings: agreed });
+        while let Err(error) = registrar.proposals.propose(agreed.clone()).await {
+            tracing::info!(%error, "waiting for the cluster's first group");
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+    registrar.register().await?;
+    // Before the mark, after which no restart would repeat this.
+    if settled.begins.is_some() {
+        let end_upgrade = || end_upgrade(unjoined_node, settled, settings, world, registrar);
+        let is_finished = || registrar.proposals.level() >= FormatLevel::NEWEST;
+        // A store of the first release begins its cluster now, but is an upgraded one.
+        let is_upgraded = unjoined_node.dir.predates_clusters();
+        let mode = if is_upgraded { given.erasure.unwrap_or(ErasureMode::Off) } else { given.mode() };
+        let is_needed = mode != ErasureMode::Off && settings.upgrade != UpgradeEnd::Held;
+        first_code::reach_level(end_upgrade, || is_needed && !is_finished()).await;
+        first_code::commit(mode, &registrar.proposals, &registrar.views).await;
+    }
+    unjoined_node.founding.mark_member().await.map_err(crate::forming::SettleError::from)?;
+    Ok(())
+}
+
+/// Raises the format level to the newest where nobody needs an older one: on a node alone, and in a cluster that has just been
+/// formed by nodes that all know it.
+async fn end_upgrade(
+    unjoined_node: &UnjoinedNode,
+    settled: &Settled,
+    settings: &Settings,
+    world: &World,
+    registrar: &Registrar,
+) {
+    let newest = FormatLevel::NEWEST;
+    let alone = settings.cluster.endpoint.is_none();
+    let is_finished = registrar.proposals.level() >= newest;
+    if is_finished || !(alone || settled.begins.is_some()) {
+        return;
+    }
+    if settings.upgrade == UpgradeEnd::Held {
+        tracing::info!("the upgrade is held: an older release can still use this data directory");
+        return;
+    }
+    let members = settled.begins.iter().flatten().filter(|(node, _)| *node != registrar.node);
+    let answers = ask(&*registrar.peers, members.map(|(_, address)| address)).await;
+    let knows = |answer: &Answer| matches!(answer, Answer::Said(hello) if hello.levels.newest >= newest);
+    if !answers.values().all(knows) {
+        tracing::info!("not all nodes are known to run this release: {COMMAND} ends the upgrade");
+        return;
+    }
+    if alone && unjoined_node.dir.level() < newest {
+        if settings.cluster.disk_node.is_some() && has_other_processes(registrar).await {
+            tracing::warn!(
+                "the upgrade is not finished: this disk's cluster has other servers, and needs --cluster-address"
+            );
+            return;
+        }
+        // First, so that an older release never meets what it can't read.
+        level::mark(&unjoined_node.dir, &world.disk, newest).await;
+        if unjoined_node.dir.level() < newest {
+            return;
+        }
+    }
+    if let Err(error) = registrar.proposals.raise_level(newest).await {
+        tracing::warn!(%error, "the format level can't be raised: {COMMAND} does it, or the next start");
+        return;
+    }
+    // The rest of the start depends on the local level, and a follower applies late unless it reads. It catches up either way.
+    let _ = registrar.views.refresh().await;
+}
+
+/// Whether the cluster has nodes in other processes, which may run an older release. A disk's node starts without its
+/// cluster, so the lack of a cluster address does not prove that there are none.
+async fn has_other_processes(registrar: &Registrar) -> bool {
+    let view = loop {
+        if let Ok(Ok(view)) = tokio::time::timeout(TOPOLOGY_TIMEOUT, registrar.views.refresh()).await {
+            break view;
+        }
+        registrar.waiting.tell(
+            "a majority of the voters; if some are on other servers, give --cluster-address".to_owned(),
+        );
+        tokio::time::sleep(PAUSE).await;
+    };
+    registrar.waiting.end();
+    view.nodes().iter().any(|(node, record)| {
+        let address = NodeAddress::parse(&record.info.address);
+        let is_sibling = address.process().is_none() && address.disk().is_some();
+        *node != registrar.node && record.takes_part() && !is_sibling
+    })
+}
+
+/// Tells the cluster what changed about the node, and the node when the cluster has given it up.
+async fn follow(registrar: Arc<Registrar>, given: watch::Sender<Option<Dismissal>>) {
+    let end = match registrar.register().await {
+        Ok(()) => registrar.watch().await,
+        Err(StartError::Gone(state)) => Dismissal::Up(state),
+        Err(error) => Dismissal::Refusal(error.to_string()),
+    };
+    given.send_replace(Some(end));
+    // Whoever holds the other end has the last word.
+    given.closed().await;
+}

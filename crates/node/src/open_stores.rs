@@ -1,0 +1,315 @@
+//! Opens what a node keeps on disk, from the bottom up.
+
+use crate::damaged_index::{self, IndexState};
+use crate::damaged_log::{self, has_files};
+use crate::settings::{Settings, WithoutData};
+use crate::start_error::StartError;
+use crate::unfinished::{is_half_recovered, is_half_restored};
+use esker_cluster::ErasureMemory;
+use esker_env::{Clock, Disk, DiskSpace, OsDisk, OsRandom, Random};
+use esker_kv::Engine;
+use esker_metadata::Remedy;
+use esker_storage::{
+    DataDir, DataDirError, IndexStart, NodeOpenError, NodeStore, OpenError, OpenReport, Opened as Disks,
+    Opening, Origin, StorageOptions,
+};
+use esker_types::{GroupId, NodeRole, NodeRoles};
+use esker_wal::{Wal, WalError, WalOptions};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+/// Renders something that the process keeps, as it is now.
+pub type Render = Arc<dyn Fn() -> String + Send + Sync>;
+
+/// What the operating system gives.
+#[derive(Clone)]
+pub struct World {
+    /// The file system.
+    pub disk: Arc<dyn Disk>,
+    /// The machine's own clock, which may differ from the cluster's.
+    pub clock: Arc<dyn Clock>,
+    /// The source of ids and keys.
+    pub random: Arc<dyn Random>,
+    /// One pool for the process, however many nodes it has.
+    pub erasure_memory: ErasureMemory,
+    /// How many requests the gateway of this process has received.
+    pub client_requests: Arc<AtomicU64>,
+    /// The samples of the process's metrics, as a JSON array.
+    pub metric_history: Render,
+}
+
+impl World {
+    /// The operating system's disks, clock and random numbers.
+    pub fn real() -> World {
+        World {
+            disk: Arc::new(OsDisk),
+            clock: crate::clock::clock(),
+            random: Arc::new(OsRandom),
+            erasure_memory: ErasureMemory::default(),
+            client_requests: Arc::default(),
+            metric_history: Arc::new(|| "[]".to_owned()),
+        }
+    }
+}
+
+/// What an operator says once, of this start alone.
+#[derive(Clone)]
+pub struct Words {
+    /// What to do with the index of stored data.
+    pub index: IndexStart,
+    /// Data directories whose disks were replaced.
+    pub replaced: Vec<PathBuf>,
+}
+
+/// What the roles of a node keep.
+pub struct Opened {
+    /// None if no role needs it.
+    pub engine: Option<Arc<dyn Engine>>,
+    /// What the engine has.
+    pub index: IndexState,
+    /// The log of the metadata role.
+    pub wal: Option<Wal>,
+    /// The blobs of the storage role.
+    pub storage: Option<Arc<NodeStore>>,
+}
+
+/// Locks the data directory and looks whether its node still has the roles that its data is for.
+pub fn data_dir(settings: &Settings, world: &World) -> Result<Arc<DataDir>, StartError> {
+    let system_dir = &settings.data_dirs.system;
+    let failed = |error| unopened(error, system_dir);
+    crate::damaged_marker::repair(settings, &*world.disk)?;
+    if settings.without_data == WithoutData::Refuse
+        && !DataDir::has_data(&*world.disk, system_dir).map_err(failed)?
+    {
+        return Err(StartError::NoData(system_dir.clone()));
+    }
+    let dir = Arc::new(DataDir::open(&*world.disk, system_dir, &*world.random).map_err(failed)?);
+    if is_half_restored(&*world.disk, system_dir).map_err(DataDirError::Disk)? {
+        return Err(StartError::HalfRestored(system_dir.clone()));
+    }
+    if dir.origin() == Origin::Found && esker_env::is_public(&dir.lock_file()) {
+        tracing::warn!(
+            "every user of this machine can read the data in {dir}, as earlier releases made it: chmod -R go= {dir}",
+            dir = system_dir.display()
+        );
+    }
+    let roles = settings.cluster.roles;
+    if !roles.has(NodeRole::Metadata) && dir.is_formed(&*world.disk)? {
+        return Err(StartError::RoleDropped { role: "metadata", what: "replicas of the index" });
+    }
+    let has_data = has_files(&*world.disk, &dir.segments(), "seg")?
+        || world.disk.metadata(&dir.disks()).map_err(DataDirError::Disk)?.is_some();
+    if !roles.has(NodeRole::Storage) && has_data {
+        return Err(StartError::RoleDropped { role: "storage", what: "data" });
+    }
+    Ok(dir)
+}
+
+/// Why the data directory can't be opened; who it must belong to, if that is it. In a container it is often a mounted one.
+fn unopened(error: DataDirError, data_dir: &Path) -> StartError {
+    match error {
+        DataDirError::Disk(source) if source.kind() == ErrorKind::PermissionDenied => {
+            StartError::NotPermitted {
+                data_dir: data_dir.to_owned(),
+                user: rustix::process::geteuid().as_raw(),
+                group: rustix::process::getegid().as_raw(),
+                source,
+            }
+        }
+        error => error.into(),
+    }
+}
+
+/// Opens what the roles keep. The directory belongs to a cluster, whose other nodes may be at these addresses.
+pub fn roles(
+    settings: &Settings,
+    words: &Words,
+    world: &World,
+    dir: &Arc<DataDir>,
+    others: &[String],
+) -> Result<Opened, StartError> {
+    let disk = &world.disk;
+    let roles: NodeRoles = settings.cluster.roles;
+    let (metadata, storage) = (roles.has(NodeRole::Metadata), roles.has(NodeRole::Storage));
+    if is_half_recovered(&**disk, dir.path()).map_err(DataDirError::Disk)? {
+        return Err(StartError::HalfRecovered(dir.path().to_owned()));
+    }
+    // Before anything is made anew in the place of what may come back.
+    if metadata && dir.is_formed(&**disk)? && !has_files(&**disk, &dir.wal(), "wal")? {
+        let remedy = remedy_by_rows(settings, world, dir);
+        if !damaged_log::is_replaceable(others, remedy) {
+            return Err(StartError::LogGone { path: dir.wal(), remedy });
+        }
+        damaged_log::check_mounted(&**disk, dir)?;
+    }
+    if !metadata && !storage {
+        return Ok(Opened { engine: None, index: IndexState::Whole, wal: None, storage: None });
+    }
+    log_margins(settings, &**disk);
+    let (engine, index) = damaged_index::open(settings, dir, others)?;
+    let mut words = words.clone();
+    if index == IndexState::Begun {
+        words.index = IndexStart::Rebuild;
+    }
+    let open = || log(world, dir, &*engine);
+    let wal = match metadata {
+        true if damaged_log::is_replaceable(others, Remedy::by_rows(&*engine, dir.node())) => {
+            Some(damaged_log::open(&**disk, dir, &*engine, open)?)
+        }
+        true => Some(open()?),
+        false => None,
+    };
+    // Without its rows, a log that is empty looks like that of a new node. This one has voted.
+    if index == IndexState::Begun
+        && wal.as_ref().is_some_and(|wal| wal.state(GroupId::DIRECTORY.0).vote.is_none())
+        && dir.is_formed(&**disk)?
+        && !damaged_log::is_lost(&**disk, dir)?
+    {
+        return Err(StartError::LogGone { path: dir.wal(), remedy: Remedy::Unknown });
+    }
+    let storage = match storage {
+        true => Some(Arc::new(disks(settings, &words, world, dir, &engine)?)),
+        false => None,
+    };
+    Ok(Opened { engine: Some(engine), index, wal, storage })
+}
+
+/// Says where less space counts as free than the file system has.
+fn log_margins(settings: &Settings, disk: &dyn Disk) {
+    let dirs = &settings.data_dirs;
+    for dir in [&dirs.system].into_iter().chain(&dirs.others) {
+        // A disk that can't be asked fails for whoever needs it, with a better message.
+        if let Ok(DiskSpace { margin: Some(margin), .. }) = disk.space(dir) {
+            tracing::info!(
+                dir = %dir.display(),
+                file_system = margin.file_system,
+                margin_bytes = margin.bytes,
+                "the file system does not keep reserved space for files: a margin stays free instead"
+            );
+        }
+    }
+}
+
+/// What to do without a log, as far as the rows tell. Makes none.
+fn remedy_by_rows(settings: &Settings, world: &World, dir: &DataDir) -> Remedy {
+    let has_rows = world.disk.metadata(&dir.kv()).is_ok_and(|found| found.is_some());
+    let open = || esker_kv::open(settings.engine, &dir.kv(), &esker_kv::Options::default()).ok();
+    let engine = if has_rows { open() } else { None };
+    engine.map_or(Remedy::Unknown, |engine| Remedy::by_rows(&*engine, dir.node()))
+}
+
+/// Opens or creates a log of this node.
+pub fn open_log(world: &World, dir: &DataDir, path: &Path) -> Result<(Wal, esker_wal::Recovery), WalError> {
+    Wal::open(&world.disk, &world.random, path, &log_options(dir))
+}
+
+/// Ties a log to the cluster and node of its directory.
+pub fn log_options(dir: &DataDir) -> WalOptions {
+    let identity = dir.identity();
+    let mut wal_identity = [0; 32];
+    wal_identity[..16].copy_from_slice(identity.cluster.as_bytes());
+    wal_identity[16..24].copy_from_slice(&identity.node.0.to_be_bytes());
+    WalOptions::new(wal_identity)
+}
+
+fn log(world: &World, dir: &DataDir, engine: &dyn Engine) -> Result<Wal, StartError> {
+    let (wal, recovery) = open_log(world, dir, &dir.wal()).map_err(|error| match error {
+        // No checksum covers the format's number, and the marker keeps this release from a later one's log.
+        damage @ (WalError::Corrupt { .. } | WalError::UnsupportedFormat { .. }) => {
+            StartError::LogDamaged { damage, remedy: Remedy::by_rows(engine, dir.node()) }
+        }
+        error => StartError::Wal(error),
+    })?;
+    if let Some(cut) = recovery.cut {
+        tracing::info!(?cut, "cut the torn tail that a crash left of the log");
+    }
+    Ok(wal)
+}
+
+/// What the node's blobs are opened from.
+pub fn opening(
+    settings: &Settings,
+    words: &Words,
+    world: &World,
+    dir: &Arc<DataDir>,
+    engine: &Arc<dyn Engine>,
+) -> Opening {
+    let components = esker_storage::Components {
+        disk: world.disk.clone(),
+        engine: engine.clone(),
+        dir: dir.clone(),
+        random: world.random.clone(),
+        clock: world.clock.clone(),
+    };
+    let options = StorageOptions {
+        free_space: settings.free_space(),
+        maintenance_bytes_per_second: settings.maintenance_bytes_per_second,
+        rescue_bytes_per_second: settings.cluster.move_bytes_per_second,
+        buffer_bytes: settings.share_of(StorageOptions::default().buffer_bytes),
+        ..StorageOptions::default()
+    };
+    let data_dirs = settings.data_dirs.others.clone();
+    Opening { components, options, start: words.index, data_dirs, replaced: words.replaced.clone() }
+}
+
+/// Opens the segments in all data directories, and logs the missing ones.
+pub fn disks(
+    settings: &Settings,
+    words: &Words,
+    world: &World,
+    dir: &Arc<DataDir>,
+    engine: &Arc<dyn Engine>,
+) -> Result<NodeStore, StartError> {
+    esker_storage::lost_fences::check(&*world.disk, dir).map_err(NodeOpenError::System)?;
+    let Disks { store, reports } = match NodeStore::open(&opening(settings, words, world, dir, engine)) {
+        Err(NodeOpenError::System(gone @ OpenError::SegmentsGone(_))) => {
+            return Err(StartError::SegmentsGone(gone));
+        }
+        opened => opened?,
+    };
+    for (disk, report) in reports {
+        let file = |number: &u64| esker_storage::segment_path(&disk.join("segments"), *number);
+        let missing: Vec<PathBuf> = report.missing_segments.iter().map(file).collect();
+        let damaged: Vec<PathBuf> = report.damaged_segments.iter().map(file).collect();
+        let disk = disk.display();
+        // All of it would tell of what is missing and damaged where nothing is.
+        tracing::debug!(%disk, ?report, "opened the segments");
+        let OpenReport { segments, scanned, .. } = report;
+        tracing::info!(%disk, segments, scanned, "opened the segments");
+        if !missing.is_empty() || !damaged.is_empty() {
+            tracing::error!(
+                %disk,
+                ?missing,
+                ?damaged,
+                "segments are missing or can't be read: their data must come from other replicas. If there are none, \
+                 restore the objects from a backup"
+            );
+        }
+    }
+    Ok(store)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_env::{DiskError, DiskOperation};
+    use std::io;
+
+    fn told(kind: ErrorKind) -> String {
+        let failed = DiskError::new(DiskOperation::Open, Path::new("/data/lock"), io::Error::from(kind));
+        unopened(DataDirError::Disk(failed), Path::new("/data")).to_string()
+    }
+
+    #[test]
+    fn a_directory_of_another_user_is_told_with_what_to_do() {
+        let (user, group) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+        let denied = told(ErrorKind::PermissionDenied);
+        assert!(
+            denied.contains("/data/lock") && denied.contains(&format!("chown -R {user}:{group}")),
+            "{denied}"
+        );
+        assert!(!told(ErrorKind::StorageFull).contains("chown"));
+    }
+}

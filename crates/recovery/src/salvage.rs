@@ -1,0 +1,223 @@
+//! `esker salvage`: makes a backup of what one stopped node has, for a cluster that lost its majority for good.
+//!
+//! The survivors are not forced into a smaller majority. They stay as they are, and a new cluster is restored from what
+//! they had. So the operator sees what is missing before deciding, and a lost node that turns up can do no harm.
+
+use super::lineage::is_catalog_row;
+use super::location::Location;
+use super::recover::{Rebuilt, RecoveryReport};
+use super::report::Report;
+use super::{BackupError, NodeSettings, lease};
+use async_trait::async_trait;
+use clap::Args;
+use esker_backup::{
+    BlobSource, Check, Copied, Error, IndexWriter, Lease, Origin, Purpose, Repository, Shard, TRANSFERS,
+};
+use esker_cli::FormatArgs;
+use esker_cli::format::bytes;
+use esker_metadata::RowBatches;
+use esker_node::backup_service::read_whole;
+use esker_node::open_stores::{self, Opened, Words, World};
+use esker_node::start_error::StartError;
+use esker_rpc::Storage;
+use esker_storage::{DataDir, IndexStart};
+use esker_types::{BlobId, ByteRange, ClusterId, GroupId, NodeRole};
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use hyper::body::Bytes;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+
+const BLOBS_PER_PAGE: usize = 1000;
+const NEXT: &str = "Salvage all other surviving nodes into the same repository. `esker restore` then says what is missing.\n";
+
+const HELP: &str = "\
+For a cluster that has lost most of its voters for good. Stop the surviving nodes, run this on each of them with its \
+settings and the same repository, and make a new cluster with `esker restore`. Use the repository of your regular \
+backups if you can: less has to be copied, and it may have data that no survivor has.
+
+Example:
+  esker salvage /mnt/backups/esker --config /etc/esker/esker.toml";
+
+#[derive(Args)]
+#[command(after_help = HELP)]
+#[expect(missing_docs, reason = "clap would show them as the command's help")]
+pub struct Salvage {
+    #[command(flatten)]
+    location: Location,
+    #[command(flatten)]
+    output: FormatArgs,
+}
+
+impl Salvage {
+    pub(crate) async fn run(self, node: NodeSettings) -> Result<String, BackupError> {
+        let (settings, world) = (node.load_one()?, World::real());
+        // This may be the last chance to replace a damaged file.
+        let repository = self.location.open(Check::Content).await?;
+        let path = &settings.data_dirs.system;
+        let empty = || BackupError::Usage(format!("there is no node's data in {}", path.display()));
+        if !DataDir::has_data(&*world.disk, path)? {
+            return Err(empty());
+        }
+        let dir = open_stores::data_dir(&settings, &world)?;
+        let cluster = dir.affiliation().cluster().ok_or_else(empty)?;
+        let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
+        let is_corrupt = esker_kv::is_aside(&dir.kv())? || esker_kv::find_corrupt_file(&dir.kv()).is_some();
+        let opened = match is_corrupt && settings.cluster.roles.has(NodeRole::Metadata) {
+            true => None,
+            false => match open_stores::roles(&settings, &words, &world, &dir, &[]) {
+                Err(
+                    StartError::IndexDamaged { .. }
+                    | StartError::LogDamaged { .. }
+                    | StartError::LogGone { .. },
+                ) => None,
+                opened => Some(opened?),
+            },
+        };
+        let (mut saved, format) = (Salvaged::default(), self.output.format());
+        let Some(Opened { engine, wal, storage, .. }) = opened else {
+            let rebuilt = Rebuilt::make(&settings, &world, &dir, BTreeMap::new()).await?;
+            // Only now: the rebuild blocks the thread that would renew the lease.
+            lease::hold(&repository, Purpose::Backup, async |lease| {
+                lease.mark_salvage(cluster).await?;
+                if let Some(storage) = &rebuilt.storage {
+                    saved.data = Some(copy_blobs(&**storage, &repository).await?);
+                }
+                let read = |group| {
+                    Ok((rebuilt.last[&group], esker_metadata::export_rows(rebuilt.seeds[&group].rows()?)))
+                };
+                saved.recovery = Some(rebuilt.report());
+                saved.backup =
+                    Some(copy_index(rebuilt.seeds.keys().copied().collect(), read, cluster, lease).await?);
+                Ok::<_, BackupError>(())
+            })
+            .await?;
+            rebuilt.discard(&world).await?;
+            return Ok(saved.report().output(format));
+        };
+        lease::hold(&repository, Purpose::Backup, async |lease| {
+            lease.mark_salvage(cluster).await?;
+            if let Some(storage) = storage {
+                saved.data = Some(copy_blobs(&*storage, &repository).await?);
+                storage.close().await?;
+            }
+            if let Some((engine, wal)) = engine.zip(wal) {
+                let groups = wal.groups().into_iter().map(GroupId).chain([GroupId::DIRECTORY]).collect();
+                let wal = Arc::new(wal);
+                let read = |group| esker_metadata::salvage(engine.clone(), wal.clone(), group);
+                saved.backup = Some(copy_index(groups, read, cluster, lease).await?);
+            }
+            Ok(saved.report().output(format))
+        })
+        .await
+    }
+}
+
+/// What was saved. A node has only the parts of its roles.
+#[derive(Default)]
+struct Salvaged {
+    data: Option<Copied>,
+    /// What rebuilding a corrupt index found.
+    recovery: Option<RecoveryReport>,
+    backup: Option<Report>,
+}
+
+impl Salvaged {
+    fn report(&self) -> esker_cli::Report {
+        let Salvaged { data, recovery, backup } = self;
+        let mut text = String::new();
+        text.extend(data.iter().map(|data| {
+            format!("Copied {} of this node's {} of data.\n", bytes(data.new_bytes), bytes(data.bytes))
+        }));
+        text.extend(recovery.iter().map(ToString::to_string));
+        text.extend(backup.iter().map(ToString::to_string));
+        let data = data.as_ref().map(|data| json!({ "bytes": data.bytes, "new_bytes": data.new_bytes }));
+        esker_cli::Report::indented(
+            text + NEXT,
+            &json!({ "data": data, "recovery": recovery, "backup": backup }),
+        )
+    }
+}
+
+/// Writes groups as a backup, and describes it. `read` gives a group's rows, and the term and index of their last log entry.
+async fn copy_index(
+    groups: BTreeSet<GroupId>,
+    read: impl Fn(GroupId) -> io::Result<((u64, u64), RowBatches)>,
+    cluster: ClusterId,
+    lease: &Lease<'_>,
+) -> Result<Report, BackupError> {
+    let (mut writer, mut origins) = (IndexWriter::new(lease.repository(), is_catalog_row), BTreeMap::new());
+    for group in groups {
+        let ((term, index), mut batches) = read(group)?;
+        origins.insert(group, Origin::Salvaged { term, index });
+        while let Some(rows) = batches.try_next().await? {
+            writer.add(group, rows).await?;
+        }
+    }
+    let (catalog, _) = writer.finish(cluster, |group| origins[&group]).await?;
+    lease.commit(&catalog).await?;
+    Ok(Report::new(&catalog))
+}
+
+/// Copies all blobs and shards, in use or not: the index that is restored may be another node's.
+async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Copied, BackupError> {
+    let (mut copied, mut after) = (Copied::default(), None);
+    loop {
+        let page = storage.list(None, after, BLOBS_PER_PAGE).await?;
+        let (shards, blobs): (Vec<_>, Vec<_>) = page
+            .blobs
+            .iter()
+            .map(|info| (info.blob, info.length))
+            .partition(|(blob, _)| blob.data.is_shard());
+        repository.copy_blobs(&blobs, &OwnBlobs(storage), &mut copied).await?;
+        let copies =
+            stream::iter(shards).map(|(shard, length)| copy_shard(storage, repository, shard, length));
+        let mut copies = copies.buffer_unordered(TRANSFERS);
+        while let Some(shard) = copies.try_next().await? {
+            copied.bytes += shard.bytes;
+            copied.new_bytes += shard.new_bytes;
+        }
+        after = page.next;
+        if after.is_none() {
+            repository.sync().await?;
+            for file in repository.set_aside_wrong_blobs().await? {
+                let why = format!("set a blob aside as {file}: it is not what its shards were coded from");
+                esker_cli::terminal::failure(&BackupError::Refused(why));
+            }
+            return Ok(copied);
+        }
+    }
+}
+
+/// Copies a shard unless it is unreadable or wrong. Other nodes may have enough of its stripe (erasure 29).
+async fn copy_shard(
+    storage: &dyn Storage,
+    repository: &Repository,
+    id: BlobId,
+    length: u64,
+) -> Result<Copied, Error> {
+    match OwnBlobs(storage).blob(id, length).await?.map(Shard::parse) {
+        Some(Ok(shard)) => return repository.copy_shard(&shard).await,
+        Some(Err(why)) => {
+            esker_cli::terminal::failure(&BackupError::Refused(format!(
+                "skipped the shard {}: {why}",
+                id.data
+            )));
+        }
+        None => {}
+    }
+    Ok(Copied { bytes: length, ..Copied::default() })
+}
+
+struct OwnBlobs<'a>(&'a dyn Storage);
+
+#[async_trait]
+impl BlobSource for OwnBlobs<'_> {
+    async fn blob(&self, blob: BlobId, length: u64) -> Result<Option<Bytes>, Error> {
+        let Some(range) = ByteRange::whole(length) else { return Ok(None) };
+        // A bad sector must not keep the rest from being saved. The restore lists what it cost.
+        let read = read_whole(self.0.get(blob, range).await).await;
+        Ok(read.inspect_err(|error| esker_cli::terminal::failure(error)).unwrap_or_default())
+    }
+}
