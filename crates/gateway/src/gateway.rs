@@ -15,7 +15,7 @@ use esker_env::{Clock, Random};
 use esker_objects::Objects;
 use esker_objects::identities::IdentityKeys;
 use esker_objects::jobs::{JobApi, RemovalLog};
-use esker_rpc::{BlobStore, Control, Metadata};
+use esker_rpc::{AdminApi, BlobStore, Metadata};
 use esker_s3::request::Hosting;
 use esker_tls::ServerTls;
 use futures::future::{BoxFuture, OptionFuture};
@@ -46,7 +46,7 @@ pub struct Components {
     /// What health checks ask.
     pub probe: Arc<dyn Probe>,
     /// What operators ask; none if there is nobody to answer them.
-    pub control: Option<Arc<dyn Control>>,
+    pub control: Option<Arc<dyn AdminApi>>,
     /// Counts requests, so that background work can yield to them.
     pub client_requests: Arc<AtomicU64>,
 }

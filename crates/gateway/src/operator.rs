@@ -9,7 +9,9 @@ mod erasure;
 use crate::keys::KeyAction;
 use crate::reply::{Reply, json};
 use esker_access::Action;
-use esker_rpc::{Control, ControlError, DataLoss, DisksRequest, RootKeysRequest, SettingsChange};
+use esker_rpc::{
+    AdminApi, AdminRequest, ControlError, DataLoss, DisksRequest, RootKeysRequest, SettingsChange,
+};
 use esker_s3::request::query::Query;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
@@ -217,7 +219,7 @@ impl OperatorAction {
     /// # Errors
     /// `InvalidArgument` for parameters that make no sense, `ServiceUnavailable` if nobody can do it now, `NoSuchKey` if there is
     /// no such node, `InvalidRequest` if it can't be done.
-    pub(crate) async fn answer(self, query: &str, control: Option<&dyn Control>) -> Result<Reply, S3Error> {
+    pub(crate) async fn answer(self, query: &str, control: Option<&dyn AdminApi>) -> Result<Reply, S3Error> {
         let control = control.ok_or_else(|| S3Error::not_implemented(self.name()))?;
         let given = Parameters(Query::parse(query)?);
         let reply = match self {
@@ -236,23 +238,33 @@ impl OperatorAction {
     async fn carry_out(
         self,
         given: &Parameters,
-        control: &dyn Control,
+        control: &dyn AdminApi,
     ) -> Result<Result<String, ControlError>, S3Error> {
         let done = match self {
             OperatorAction::Status => return Ok(control.status().await),
-            OperatorAction::MetricHistory => return Ok(control.metric_history(given.node()?).await),
-            OperatorAction::UpgradeStatus => return Ok(control.upgrade().await),
+            OperatorAction::MetricHistory => {
+                return Ok(control.operate(AdminRequest::MetricHistory(given.node()?)).await);
+            }
+            OperatorAction::UpgradeStatus => return Ok(control.operate(AdminRequest::UpgradeStatus).await),
             // These are not answered with JSON.
             OperatorAction::HoldBackup | OperatorAction::ReadBackup | OperatorAction::AcceptDataLoss => {
                 return Err(ErrorCode::InternalError.into());
             }
-            OperatorAction::ReadErasure => return Ok(control.erasure(erasure::question(given)?).await),
-            OperatorAction::ChangeErasure => return Ok(control.erasure(erasure::command(given)?).await),
-            OperatorAction::ListRootKeys => return Ok(control.root_keys(RootKeysRequest::Show).await),
-            OperatorAction::ResetRootKeys => return Ok(control.root_keys(RootKeysRequest::Reset).await),
+            OperatorAction::ReadErasure => {
+                return Ok(control.operate(AdminRequest::Erasure(erasure::question(given)?)).await);
+            }
+            OperatorAction::ChangeErasure => {
+                return Ok(control.operate(AdminRequest::Erasure(erasure::command(given)?)).await);
+            }
+            OperatorAction::ListRootKeys => {
+                return Ok(control.operate(AdminRequest::RootKeys(RootKeysRequest::Show)).await);
+            }
+            OperatorAction::ResetRootKeys => {
+                return Ok(control.operate(AdminRequest::RootKeys(RootKeysRequest::Reset)).await);
+            }
             OperatorAction::RetireRootKey => {
                 let id = given.required("key")?.to_owned();
-                return Ok(control.root_keys(RootKeysRequest::Retire(id)).await);
+                return Ok(control.operate(AdminRequest::RootKeys(RootKeysRequest::Retire(id))).await);
             }
             // The gateway answers these itself.
             OperatorAction::Key(_)
@@ -263,32 +275,33 @@ impl OperatorAction {
                 return Err(ErrorCode::InternalError.into());
             }
             OperatorAction::AddNode => {
-                let added = control.add(given.required("address")?.to_owned()).await;
-                return Ok(added.map(|node| format!("{{\"node\":\"{node}\"}}")));
+                control.operate(AdminRequest::Add(given.required("address")?.to_owned())).await
             }
             OperatorAction::Disks => {
                 let request = match given.required("action")? {
                     "replace" => DisksRequest::Replace(given.required("disk")?.to_owned()),
                     _ => return Err(invalid("action")),
                 };
-                return Ok(control.disks(request).await);
+                return Ok(control.operate(AdminRequest::Disks(request)).await);
             }
-            OperatorAction::DrainNode => control.drain(given.node()?).await,
-            OperatorAction::UndrainNode => control.undrain(given.node()?).await,
-            OperatorAction::RemoveNode => control.remove(given.node()?).await,
+            OperatorAction::DrainNode => control.operate(AdminRequest::Drain(given.node()?)).await,
+            OperatorAction::UndrainNode => control.operate(AdminRequest::Undrain(given.node()?)).await,
+            OperatorAction::RemoveNode => control.operate(AdminRequest::Remove(given.node()?)).await,
             OperatorAction::ReplaceNode => {
                 let with = given.0.get("with").map(|id| node("with", id)).transpose()?;
                 let loss = match given.parsed::<bool>("accept_data_loss")? {
                     Some(true) => DataLoss::Accepted,
                     _ => DataLoss::Refused,
                 };
-                control.replace(given.node()?, with, loss).await
+                control.operate(AdminRequest::Replace(given.node()?, with, loss)).await
             }
-            OperatorAction::ChangeSettings => control.change_settings(given.settings()?).await,
-            OperatorAction::FinishUpgrade => control.finish_upgrade().await,
-            OperatorAction::ReplaceIdentityKey => control.replace_identity_key().await,
+            OperatorAction::ChangeSettings => {
+                control.operate(AdminRequest::ChangeSettings(given.settings()?)).await
+            }
+            OperatorAction::FinishUpgrade => control.operate(AdminRequest::FinishUpgrade).await,
+            OperatorAction::ReplaceIdentityKey => control.operate(AdminRequest::ReplaceIdentityKey).await,
         };
-        Ok(done.map(|()| "{}".to_owned()))
+        Ok(done)
     }
 }
 
@@ -388,12 +401,12 @@ mod tests {
         assert_eq!(
             control.asked(),
             [
-                Asked::Drain(NodeId(0xff)),
-                Asked::Replace(NodeId(0xa), Some(NodeId(0xb)), DataLoss::Accepted),
-                Asked::ChangeSettings(SettingsChange { replicas: None, voters }),
-                Asked::Add("[::1]:9100".to_owned()),
-                Asked::RootKeys(RootKeysRequest::Retire("0a0b0c0d".to_owned())),
-                Asked::Disks(DisksRequest::Replace("/mnt/d3".to_owned())),
+                Asked::Admin(AdminRequest::Drain(NodeId(0xff))),
+                Asked::Admin(AdminRequest::Replace(NodeId(0xa), Some(NodeId(0xb)), DataLoss::Accepted)),
+                Asked::Admin(AdminRequest::ChangeSettings(SettingsChange { replicas: None, voters })),
+                Asked::Admin(AdminRequest::Add("[::1]:9100".to_owned())),
+                Asked::Admin(AdminRequest::RootKeys(RootKeysRequest::Retire("0a0b0c0d".to_owned()))),
+                Asked::Admin(AdminRequest::Disks(DisksRequest::Replace("/mnt/d3".to_owned()))),
             ]
         );
         for (action, query) in [

@@ -31,7 +31,7 @@ use esker_jobs::Pacer;
 use esker_kv::Engine;
 use esker_metadata::MetadataNode;
 use esker_rpc::transport::NodeAddress;
-use esker_rpc::{BlobStore, Control, Metadata};
+use esker_rpc::{AdminApi, BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
 use esker_types::{ErasureMode, FormatLevel, NodeRole};
 use std::sync::Arc;
@@ -48,14 +48,17 @@ const TOPOLOGY_TIMEOUT: Duration = Duration::from_secs(3);
 /// A running node, but for its gateway.
 pub struct Node {
     unjoined_node: UnjoinedNode,
+    /// None if the node is only a gateway.
     pub engine: Option<Arc<dyn Engine>>,
     scrub: Option<IndexScrub>,
     metadata: Option<MetadataNode>,
     access: MetadataClient,
+    /// None without the storage role.
     pub storage: Option<Arc<NodeStore>>,
     blobs: Arc<ReplicatedStore>,
     /// Takes reports of replicas that need repair.
     pub damage: DamageSink,
+    /// Other stores that claim addresses of this one.
     pub rivals: Arc<Rivals>,
     background: BackgroundWork,
     identity_key: InForce,
@@ -66,11 +69,17 @@ pub struct Node {
 
 /// What a gateway needs of the nodes of its process.
 pub struct Backend {
+    /// The index.
     pub metadata: Arc<dyn Metadata>,
+    /// Replicas and shards on all nodes.
     pub blobs: Arc<dyn BlobStore>,
+    /// Opens the secrets of access keys.
     pub identity_keys: Arc<dyn IdentityKeys>,
+    /// The cluster's time.
     pub clock: Arc<dyn Clock>,
-    pub control: Arc<dyn Control>,
+    /// Answers operators.
+    pub control: Arc<dyn AdminApi>,
+    /// Makes jobs yield to clients.
     pub pacer: Pacer,
 }
 
@@ -261,6 +270,7 @@ impl Node {
         })
     }
 
+    /// The node's connection to the metadata layer.
     pub fn access(&self) -> &MetadataClient {
         &self.access
     }

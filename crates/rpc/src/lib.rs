@@ -1,7 +1,8 @@
 //! How the roles talk: a gateway asks the metadata layer and storage nodes through these traits, in domain types.
 //! Inside one process the call is direct; adapters for other processes implement the same traits.
 
-pub mod blobs;
+pub mod admin;
+mod blobs;
 pub mod control;
 pub mod grpc;
 pub mod listing;
@@ -16,14 +17,15 @@ pub mod testing;
 pub mod trace;
 pub mod transport;
 
+pub use admin::{
+    AdminApi, AdminRequest, BackupReply, BackupRequest, ControlError, DataLoss, DisksRequest, EMPTY_REPLY,
+    ErasureChange, ErasureRequest, LossStep, RootKeysRequest, SettingsChange,
+};
 pub use blobs::{
     BlobCheck, BlobStore, Patience, PutHint, StoredBlob, StripeCondition, UNREADABLE_BLOBS_TOTAL,
     Unconfirmed, WrittenStripe,
 };
-pub use control::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureChange, ErasureRequest,
-    Formation, Hello, IdentityKeyBytes, JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,
-};
+pub use control::{Control, Formation, Hello, IdentityKeyBytes, JoinStage, Levels};
 pub use listing::{GroupFilter, ListOrder, PageDigest};
 pub use losses::{Loss, Losses, NoLosses};
 pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal, founding_level};

@@ -6,7 +6,7 @@ use crate::format::{align_right, bytes, table};
 use crate::report::Report;
 use clap::Subcommand;
 use esker_client::api::cluster::status::{ServerDisk, ServerDiskState, Status};
-use esker_rpc::{ControlError, DataLoss, DisksRequest};
+use esker_rpc::{AdminRequest, ControlError, DataLoss, DisksRequest};
 use serde_json::json;
 
 const NO_DISKS: &str = "no server was started with --disk; esker admin status shows data directories";
@@ -57,13 +57,13 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
 
 async fn replace(session: &Session, disk: &ServerDisk, loss: DataLoss) -> Result<Report, Error> {
     let address = &disk.address;
-    let start = || session.control.disks(DisksRequest::Replace(address.clone()));
+    let start = || session.control.operate(AdminRequest::Disks(DisksRequest::Replace(address.clone())));
     let mut reply = start().await;
     // Only when the server asks for it: the directory may hold the old disk again, or be refused for another reason.
     let needs_consent =
         matches!(&reply, Err(ControlError::Refused(why)) if why.ends_with("--accept-data-loss"));
     if let (true, DataLoss::Accepted, Some(old)) = (needs_consent, loss, &disk.node) {
-        session.control.replace(session.node(old).await?, None, loss).await.map_err(session.failed())?;
+        session.command(AdminRequest::Replace(session.node(old).await?, None, loss)).await?;
         reply = start().await;
     }
     let disks: Vec<ServerDisk> = read(&session.endpoint, reply)?;

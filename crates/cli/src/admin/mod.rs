@@ -22,7 +22,7 @@ use clap::{Args, Subcommand};
 use esker_client::Client;
 use esker_client::api::cluster::status::Status;
 use esker_rpc::transport::Network;
-use esker_rpc::{Control, ControlError, DataLoss, SettingsChange};
+use esker_rpc::{AdminApi, AdminRequest, ControlError, DataLoss, SettingsChange};
 use esker_types::units::parse_duration;
 use esker_types::{ErasureMode, NodeId};
 use root_keys::RootKeys;
@@ -222,7 +222,7 @@ fn read<T: DeserializeOwned>(endpoint: &str, answer: Result<String, ControlError
 /// A member of the cluster, asked over the network.
 struct Session {
     endpoint: String,
-    control: Arc<dyn Control>,
+    control: Arc<dyn AdminApi>,
     /// None for who has only an account's keys: other nodes answer by the cluster's secret alone.
     others: Option<Network>,
     /// The S3 port, if that is how the member is asked.
@@ -230,8 +230,8 @@ struct Session {
 }
 
 impl Session {
-    fn failed(&self) -> impl Fn(ControlError) -> Error + '_ {
-        |error| control_error(&self.endpoint, error)
+    async fn command(&self, request: AdminRequest) -> Result<(), Error> {
+        self.control.operate(request).await.map(drop).map_err(|error| control_error(&self.endpoint, error))
     }
 
     async fn status(&self) -> Result<Status, Error> {
@@ -304,14 +304,14 @@ async fn carry_out(session: &Session, command: Command) -> Result<Report, Error>
         Command::Upgrade(command) => upgrade::run(session, command).await,
         Command::RootKey(keys) => root_keys::run(session, keys).await,
         Command::IdentityKey(IdentityKeyCommand::Replace) => {
-            session.control.replace_identity_key().await.map_err(session.failed())?;
+            session.command(AdminRequest::ReplaceIdentityKey).await?;
             let text = "the cluster has a new identity key. All secrets that were sealed with the old one are lost: remove the access keys \
                 and MFA devices of users, and make new ones. esker admin root-key shows root's keys\n";
             Ok(Report::indented(text, &json!({ "replaced": true })))
         }
         Command::Cluster(ClusterCommand::Set(Wanted { replicas, voters, .. })) => {
             let change = SettingsChange { replicas, voters };
-            session.control.change_settings(change).await.map_err(session.failed())?;
+            session.command(AdminRequest::ChangeSettings(change)).await?;
             let text = "the settings are changed; esker admin status shows when data and votes are where they belong\n";
             Ok(Report::indented(text, &json!({ "replicas": replicas, "voters": voters })))
         }
@@ -325,12 +325,12 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report,
         NodeCommand::Drain { node } => drain(session, &node).await,
         NodeCommand::Undrain { node } => {
             let node = session.node(&node).await?;
-            session.control.undrain(node).await.map_err(session.failed())?;
+            session.command(AdminRequest::Undrain(node)).await?;
             Ok(changed(node, "active", format!("node {node} stays, and gets its share of the data again\n")))
         }
         NodeCommand::Remove { node } => {
             let node = session.node(&node).await?;
-            session.control.remove(node).await.map_err(session.failed())?;
+            session.command(AdminRequest::Remove(node)).await?;
             Ok(changed(node, "removed", format!("node {node} is removed\n")))
         }
         NodeCommand::Replace { node, with, accept_data_loss } => {
@@ -340,7 +340,7 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report,
                 None => None,
             };
             let loss = if accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
-            session.control.replace(old, new, loss).await.map_err(session.failed())?;
+            session.command(AdminRequest::Replace(old, new, loss)).await?;
             Ok(changed(
                 old,
                 "lost",
@@ -353,7 +353,7 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report,
 async fn drain(session: &Session, name: &str) -> Result<Report, Error> {
     let before = session.status().await?;
     let node = nodes::find(&before, name)?;
-    session.control.drain(node).await.map_err(session.failed())?;
+    session.command(AdminRequest::Drain(node)).await?;
     narrowing::tell(session, &before, node).await;
     let text = format!("node {node} is draining; when it is empty, esker admin node remove {node}\n");
     Ok(changed(node, "draining", text))

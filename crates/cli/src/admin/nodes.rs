@@ -1,12 +1,13 @@
 //! Naming nodes, and adding one.
 
 use super::cluster_access::control_at;
-use super::{Session, changed, control_error};
+use super::{Session, changed, control_error, read};
 use crate::Error;
 use crate::report::Report;
+use esker_client::api::cluster::AddedNode;
 use esker_client::api::cluster::status::Status;
 use esker_rpc::transport::Network;
-use esker_rpc::{ControlError, JoinStage};
+use esker_rpc::{AdminRequest, ControlError, JoinStage};
 use esker_types::NodeId;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -45,19 +46,25 @@ pub(super) fn find(status: &Status, name: &str) -> Result<NodeId, Error> {
     };
     match found[..] {
         [] => Err(Error::NoSuchNode(name.to_owned())),
-        [one] => {
-            let id = u64::from_str_radix(one, 16);
-            id.map(NodeId).map_err(|_| Error::Failed(format!("{one:?} is not the id of a node")))
-        }
+        [one] => parse_id(one),
         _ => Err(Error::Failed(format!("{name:?} may be any of {}: name more of it", found.join(", ")))),
     }
+}
+
+fn parse_id(id: &str) -> Result<NodeId, Error> {
+    u64::from_str_radix(id, 16)
+        .map(NodeId)
+        .map_err(|_| Error::Failed(format!("{id:?} is not the id of a node")))
 }
 
 /// Invites a node that waits, and waits until it is a member.
 pub(super) async fn add(session: &Session, address: &str) -> Result<Report, Error> {
     let added = match &session.others {
         Some(others) => invite(session, others, address).await?,
-        None => session.control.add(address.to_owned()).await.map_err(session.failed())?,
+        None => {
+            let reply = session.control.operate(AdminRequest::Add(address.to_owned())).await;
+            parse_id(&read::<AddedNode>(&session.endpoint, reply)?.node)?
+        }
     };
     let id = added.to_string();
     let joined = async {
@@ -80,7 +87,8 @@ pub(super) async fn add(session: &Session, address: &str) -> Result<Report, Erro
 
 /// Invites a node itself, as members of earlier releases can't.
 async fn invite(session: &Session, others: &Network, address: &str) -> Result<NodeId, Error> {
-    let member = session.control.hello().await.map_err(session.failed())?;
+    let member = control_at(others, &session.endpoint).map_err(Error::Usage)?;
+    let member = member.hello().await.map_err(|error| control_error(&session.endpoint, error))?;
     if member.stage != JoinStage::Member {
         return Err(Error::Failed(format!("{} is not a member of a cluster", session.endpoint)));
     }

@@ -4,8 +4,8 @@ use super::{ClusterAccess, Session, control_error};
 use crate::terminal;
 use crate::{Error, Host};
 use esker_client::api::cluster::status::Node;
-use esker_rpc::ControlError;
 use esker_rpc::transport::NodeAddress;
+use esker_rpc::{AdminRequest, ControlError};
 use esker_types::NodeId;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -45,7 +45,7 @@ pub async fn retire(reach: ClusterAccess, host: &Host, addresses: &[String]) -> 
     for node in known.iter().filter(|node| node.state != "removed") {
         let id = session.node(&node.id).await?;
         if node.state == "active" {
-            if let Err(error) = session.control.drain(id).await {
+            if let Err(error) = session.control.operate(AdminRequest::Drain(id)).await {
                 undrain(&session, &drained).await;
                 return Err(control_error(&session.endpoint, error));
             }
@@ -59,7 +59,7 @@ pub async fn retire(reach: ClusterAccess, host: &Host, addresses: &[String]) -> 
 
 async fn undrain(session: &Session, nodes: &[NodeId]) {
     for node in nodes {
-        if let Err(error) = session.control.undrain(*node).await {
+        if let Err(error) = session.control.operate(AdminRequest::Undrain(*node)).await {
             terminal::failure(&control_error(&session.endpoint, error));
         }
     }
@@ -72,8 +72,8 @@ async fn await_removed(session: &Session, mut nodes: Vec<NodeId>) -> Result<(), 
         let mut reasons = Vec::new();
         let mut left = Vec::new();
         for node in nodes {
-            match session.control.remove(node).await {
-                Ok(()) => {}
+            match session.control.operate(AdminRequest::Remove(node)).await {
+                Ok(_) => {}
                 // It still has data or a vote, or the cluster is electing a leader.
                 Err(ControlError::Refused(why) | ControlError::Unavailable(why)) => {
                     reasons.push(why);

@@ -6,7 +6,7 @@ use crate::report::Report;
 use crate::{Error, Host};
 use clap::{Args, Subcommand};
 use esker_client::api::cluster::root_keys::{MadeKeys, Shown, ShownPair};
-use esker_rpc::RootKeysRequest;
+use esker_rpc::{AdminRequest, RootKeysRequest};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -55,7 +55,8 @@ pub(super) async fn run(session: &Session, RootKeys { command }: RootKeys) -> Re
         Some(Command::Retire { key }) => RootKeysRequest::Retire(key),
         Some(Command::Reset { .. }) => RootKeysRequest::Reset,
     };
-    let shown: Shown = read(&session.endpoint, session.control.root_keys(request).await)?;
+    let shown: Shown =
+        read(&session.endpoint, session.control.operate(AdminRequest::RootKeys(request)).await)?;
     Ok(Report::indented(told(&shown), &shown))
 }
 

@@ -4,10 +4,8 @@ use crate::error::{NOT_S3, is_not_s3};
 use async_trait::async_trait;
 use esker_client::{Client, Method, Refusal, Request, StatusCode};
 use esker_rpc::{
-    Control, ControlError, DataLoss, DisksRequest, Formation, Hello, RootKeysRequest, SettingsChange,
+    AdminApi, AdminRequest, ControlError, DataLoss, DisksRequest, RootKeysRequest, SettingsChange,
 };
-use esker_types::{FormatLevel, NodeId, NodeInfo};
-use serde::Deserialize;
 use std::time::Duration;
 
 /// How long a command may take that all nodes have to agree upon.
@@ -51,93 +49,35 @@ pub(super) fn refused(refusal: Refusal) -> ControlError {
     }
 }
 
-/// What only nodes ask of one another.
-fn for_nodes<T>() -> Result<T, ControlError> {
-    Err(ControlError::Refused("only the nodes of a cluster ask this, by its secret".to_owned()))
-}
-
+/// The requests that commands send to either port.
 #[async_trait]
-impl Control for S3Port {
-    async fn status(&self) -> Result<String, ControlError> {
-        self.send(question("Status")).await
+impl AdminApi for S3Port {
+    async fn operate(&self, request: AdminRequest) -> Result<String, ControlError> {
+        use AdminRequest::*;
+        let request = match request {
+            Status => question("Status"),
+            Add(address) => command("AddNode").query("address", address),
+            Drain(node) => command("DrainNode").query("node", node),
+            Undrain(node) => command("UndrainNode").query("node", node),
+            Remove(node) => command("RemoveNode").query("node", node),
+            Replace(old, new, loss) => command("ReplaceNode")
+                .query("node", old)
+                .query_some("with", new)
+                .query_some("accept_data_loss", (loss == DataLoss::Accepted).then_some(true)),
+            ChangeSettings(SettingsChange { replicas, voters }) => {
+                command("ChangeSettings").query_some("replicas", replicas).query_some("voters", voters)
+            }
+            UpgradeStatus => question("UpgradeStatus"),
+            FinishUpgrade => command("FinishUpgrade"),
+            ReplaceIdentityKey => command("ReplaceIdentityKey"),
+            RootKeys(RootKeysRequest::Show) => question("ListRootKeys"),
+            RootKeys(RootKeysRequest::Retire(key)) => command("RetireRootKey").query("key", key),
+            RootKeys(RootKeysRequest::Reset) => command("ResetRootKeys"),
+            Disks(DisksRequest::Replace(address)) => {
+                command("Disks").query("action", "replace").query("disk", address)
+            }
+            other => return Err(ControlError::Refused(format!("{other:?} has only one port"))),
+        };
+        self.send(request).await
     }
-
-    async fn upgrade(&self) -> Result<String, ControlError> {
-        self.send(question("UpgradeStatus")).await
-    }
-
-    async fn hello(&self) -> Result<Hello, ControlError> {
-        for_nodes()
-    }
-
-    async fn form(&self, _: Formation) -> Result<(), ControlError> {
-        for_nodes()
-    }
-
-    async fn join(&self, _: NodeId, _: NodeInfo, _: FormatLevel) -> Result<(), ControlError> {
-        for_nodes()
-    }
-
-    async fn invite(&self, _: String) -> Result<(), ControlError> {
-        for_nodes()
-    }
-
-    async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
-        self.send(command("DrainNode").query("node", node)).await.map(drop)
-    }
-
-    async fn undrain(&self, node: NodeId) -> Result<(), ControlError> {
-        self.send(command("UndrainNode").query("node", node)).await.map(drop)
-    }
-
-    async fn remove(&self, node: NodeId) -> Result<(), ControlError> {
-        self.send(command("RemoveNode").query("node", node)).await.map(drop)
-    }
-
-    async fn replace(&self, old: NodeId, new: Option<NodeId>, loss: DataLoss) -> Result<(), ControlError> {
-        let request = command("ReplaceNode").query("node", old).query_some("with", new);
-        self.send(request.query_some("accept_data_loss", (loss == DataLoss::Accepted).then_some(true)))
-            .await
-            .map(drop)
-    }
-
-    async fn change_settings(&self, change: SettingsChange) -> Result<(), ControlError> {
-        let SettingsChange { replicas, voters } = change;
-        self.send(command("ChangeSettings").query_some("replicas", replicas).query_some("voters", voters))
-            .await
-            .map(drop)
-    }
-
-    async fn finish_upgrade(&self) -> Result<(), ControlError> {
-        self.send(command("FinishUpgrade")).await.map(drop)
-    }
-
-    async fn replace_identity_key(&self) -> Result<(), ControlError> {
-        self.send(command("ReplaceIdentityKey")).await.map(drop)
-    }
-
-    async fn root_keys(&self, request: RootKeysRequest) -> Result<String, ControlError> {
-        match request {
-            RootKeysRequest::Show => self.send(question("ListRootKeys")).await,
-            RootKeysRequest::Retire(key) => self.send(command("RetireRootKey").query("key", key)).await,
-            RootKeysRequest::Reset => self.send(command("ResetRootKeys")).await,
-        }
-    }
-
-    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
-        let DisksRequest::Replace(address) = request else { return for_nodes() };
-        self.send(command("Disks").query("action", "replace").query("disk", address)).await
-    }
-
-    async fn add(&self, address: String) -> Result<NodeId, ControlError> {
-        let told = self.send(command("AddNode").query("address", address)).await?;
-        let added = serde_json::from_str::<AddedNode>(&told).ok();
-        let node = added.and_then(|added| u64::from_str_radix(&added.node, 16).ok());
-        node.map(NodeId).ok_or_else(|| ControlError::Refused(format!("the node answers nonsense: {told}")))
-    }
-}
-
-#[derive(Deserialize)]
-struct AddedNode {
-    node: String,
 }

@@ -8,6 +8,7 @@ use crate::terminal;
 use clap::Subcommand;
 use esker_client::api::cluster::status::{Group, Node, Status, UNREADABLE};
 use esker_client::api::cluster::upgrade::{Upgrade, Upgraded};
+use esker_rpc::AdminRequest;
 use esker_types::units::parse_duration;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -52,7 +53,7 @@ pub(super) async fn run(session: &Session, command: UpgradeCommand) -> Result<Re
             await_restart(session, timeout.unwrap_or(Duration::MAX)).await
         }
         UpgradeCommand::Finish => {
-            session.control.finish_upgrade().await.map_err(session.failed())?;
+            session.command(AdminRequest::FinishUpgrade).await?;
             let text = "the upgrade is finished: older releases can't take part any more\n";
             Ok(Report::indented(text, &json!({ "finished": true })))
         }
@@ -88,7 +89,7 @@ impl Check {
 }
 
 async fn upgrade(session: &Session) -> Result<Upgrade, Error> {
-    read(&session.endpoint, session.control.upgrade().await)
+    read(&session.endpoint, session.control.operate(AdminRequest::UpgradeStatus).await)
 }
 
 /// Returns once the next node may be restarted. The node that is asked may itself be restarting.

@@ -31,7 +31,7 @@ use crate::throttle::Throttle;
 use esker_objects::authorize::Knowledge;
 use esker_objects::headers::{ascii, http_date};
 use esker_objects::observer;
-use esker_rpc::Control;
+use esker_rpc::AdminApi;
 use esker_s3::request::minio::MinioRequest;
 use esker_s3::request::target::Resource;
 use esker_s3::request::{Hosting, RequestHead};
@@ -64,7 +64,7 @@ pub(crate) struct S3Service {
     websites: WebsiteHosts,
     sign_ins: SignIns,
     requests: RequestMeter,
-    control: Option<Arc<dyn Control>>,
+    control: Option<Arc<dyn AdminApi>>,
     probe: Arc<dyn Probe>,
 }
 
@@ -100,7 +100,7 @@ impl S3Service {
         authenticator: Authenticator,
         hosting: Hosting,
         requests: RequestMeter,
-        control: Option<Arc<dyn Control>>,
+        control: Option<Arc<dyn AdminApi>>,
         probe: Arc<dyn Probe>,
     ) -> S3Service {
         let throttle = Arc::clone(&core.throttle);

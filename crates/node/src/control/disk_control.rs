@@ -7,7 +7,7 @@ use super::status::ServerDisk;
 use crate::disks::{DiskError, DiskSet, DiskState, DiskStatus};
 use esker_cluster::ClusterView;
 use esker_env::OsDisk;
-use esker_rpc::{ControlError, DisksRequest};
+use esker_rpc::{AdminRequest, ControlError, DisksRequest};
 use esker_storage::DataDir;
 use esker_types::NodeId;
 use futures::future::join_all;
@@ -56,7 +56,10 @@ impl NodeControl {
 
     async fn disks_of(&self, server: &str) -> Option<Vec<ServerDisk>> {
         let control = self.peers.control(server).ok()?;
-        let listed = timeout(LIST_TIMEOUT, control.disks(DisksRequest::List)).await.ok()?.ok()?;
+        let listed = timeout(LIST_TIMEOUT, control.operate(AdminRequest::Disks(DisksRequest::List)))
+            .await
+            .ok()?
+            .ok()?;
         serde_json::from_str(&listed).ok()
     }
 
@@ -94,11 +97,12 @@ impl NodeControl {
         let owner = self.peers.control(server).map_err(ControlError::Refused)?;
         // Passed on only to a process that has the disk, so that it can't go round in circles.
         let listed: Vec<ServerDisk> =
-            serde_json::from_str(&owner.disks(DisksRequest::List).await?).unwrap_or_default();
+            serde_json::from_str(&owner.operate(AdminRequest::Disks(DisksRequest::List)).await?)
+                .unwrap_or_default();
         if listed.iter().all(|disk| disk.address != address) {
             return Err(unknown());
         }
-        owner.disks(DisksRequest::Replace(address.clone())).await
+        owner.operate(AdminRequest::Disks(DisksRequest::Replace(address.clone()))).await
     }
 
     async fn start_disk(&self, set: &DiskSet, disk: DiskStatus) -> Result<(), ControlError> {

@@ -14,13 +14,14 @@ use crate::open_stores::Render;
 use crate::proposals::Proposals;
 use crate::root::RootRow;
 use async_trait::async_trait;
+use esker_client::api::cluster::AddedNode;
 use esker_cluster::stripe::{Census, Dependents};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_index::query::ErasureStatus;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureRequest, Formation,
-    Hello, IdentityKeyBytes, JoinStage, MetadataError, RootKeysRequest, SettingsChange,
+    AdminApi, AdminRequest, BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest,
+    EMPTY_REPLY, Formation, Hello, IdentityKeyBytes, JoinStage, MetadataError, SettingsChange,
 };
 use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo};
 use std::sync::{Arc, OnceLock};
@@ -266,7 +267,52 @@ impl Control for NodeControl {
         Ok(self.founding.adopt(cluster).await?)
     }
 
-    async fn status(&self) -> Result<String, ControlError> {
+    async fn replica_status(&self, group: GroupId) -> Result<String, ControlError> {
+        let missing = || ControlError::Refused(format!("this node has no replica of group {}", group.0));
+        json(&self.member()?.report.replica(group).ok_or_else(missing)?)
+    }
+
+    async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
+        let member = self.member()?;
+        if !member.plain_calls.are_over() {
+            return Err(ControlError::Unavailable("this node still takes calls without TLS".to_owned()));
+        }
+        member.identity_key.in_force.bytes()
+    }
+}
+
+#[async_trait]
+impl AdminApi for NodeControl {
+    async fn operate(&self, request: AdminRequest) -> Result<String, ControlError> {
+        let empty = |()| EMPTY_REPLY.to_owned();
+        match request {
+            AdminRequest::Status => self.collect_status().await,
+            AdminRequest::MetricHistory(node) => self.metric_history(node).await,
+            AdminRequest::Add(address) => json(&AddedNode { node: self.add(address).await?.to_string() }),
+            AdminRequest::Drain(node) => self.drain(node).await.map(empty),
+            AdminRequest::Undrain(node) => self.undrain(node).await.map(empty),
+            AdminRequest::Remove(node) => self.remove(node).await.map(empty),
+            AdminRequest::Replace(old, new, loss) => self.replace(old, new, loss).await.map(empty),
+            AdminRequest::ChangeSettings(change) => self.change_settings(change).await.map(empty),
+            AdminRequest::UpgradeStatus => self.upgrade().await,
+            AdminRequest::FinishUpgrade => self.finish_upgrade().await.map(empty),
+            AdminRequest::ReplaceIdentityKey => self.member()?.identity_key.replace().await.map(empty),
+            AdminRequest::RootKeys(request) => json(&self.member()?.root_keys.answer(&request).await?),
+            AdminRequest::Disks(DisksRequest::List) => json(&self.own_disks()),
+            AdminRequest::Disks(DisksRequest::Replace(address)) => self.replace_disk(address).await,
+            AdminRequest::Erasure(request) => {
+                super::erasure::answer(self.member()?, &*self.view().await?, request).await
+            }
+        }
+    }
+
+    async fn backup(&self, request: BackupRequest) -> Result<BackupReply, ControlError> {
+        self.member()?.backups.answer(request).await
+    }
+}
+
+impl NodeControl {
+    async fn collect_status(&self) -> Result<String, ControlError> {
         let Some(member) = self.member.get() else {
             let hello = self.founding.hello();
             let waits = self.waiting.reason().map(|reason| format!(": it waits for {reason}"));
@@ -304,22 +350,6 @@ impl Control for NodeControl {
         json(&status)
     }
 
-    async fn replica_status(&self, group: GroupId) -> Result<String, ControlError> {
-        let missing = || ControlError::Refused(format!("this node has no replica of group {}", group.0));
-        json(&self.member()?.report.replica(group).ok_or_else(missing)?)
-    }
-
-    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
-        match request {
-            DisksRequest::List => json(&self.own_disks()),
-            DisksRequest::Replace(address) => self.replace_disk(address).await,
-        }
-    }
-
-    async fn erasure(&self, request: ErasureRequest) -> Result<String, ControlError> {
-        super::erasure::answer(self.member()?, &*self.view().await?, request).await
-    }
-
     async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {
         if node == self.founding.hello().node {
             return Ok((self.metrics)());
@@ -337,7 +367,7 @@ impl Control for NodeControl {
         if other.hello().await?.node != node {
             return Err(ControlError::NoSuchNode(node));
         }
-        other.metric_history(node).await
+        other.operate(AdminRequest::MetricHistory(node)).await
     }
 
     async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
@@ -406,26 +436,6 @@ impl Control for NodeControl {
         self.check_all_know(newest).await?;
         self.member()?.proposals.raise_level(newest).await?;
         self.await_marked(newest).await
-    }
-
-    async fn backup(&self, request: BackupRequest) -> Result<BackupReply, ControlError> {
-        self.member()?.backups.answer(request).await
-    }
-
-    async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
-        let member = self.member()?;
-        if !member.plain_calls.are_over() {
-            return Err(ControlError::Unavailable("this node still takes calls without TLS".to_owned()));
-        }
-        member.identity_key.in_force.bytes()
-    }
-
-    async fn replace_identity_key(&self) -> Result<(), ControlError> {
-        self.member()?.identity_key.replace().await
-    }
-
-    async fn root_keys(&self, request: RootKeysRequest) -> Result<String, ControlError> {
-        json(&self.member()?.root_keys.answer(&request).await?)
     }
 
     async fn add(&self, address: String) -> Result<NodeId, ControlError> {

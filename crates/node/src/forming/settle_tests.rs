@@ -5,7 +5,7 @@ use crate::settings::Beginning;
 use async_trait::async_trait;
 use esker_env::{Disk, SeededRandom, SimDisk};
 use esker_rpc::testing::ScriptedControl;
-use esker_rpc::{Control, ControlError, DataLoss, Formation, Hello, SettingsChange};
+use esker_rpc::{AdminApi, AdminRequest, Control, ControlError, Formation, Hello};
 use esker_storage::{Affiliation, DataDir};
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,37 +50,12 @@ impl Control for At {
     async fn invite(&self, _: String) -> Result<(), ControlError> {
         unreachable!("forming invites nobody")
     }
+}
 
-    async fn status(&self) -> Result<String, ControlError> {
-        unreachable!("forming asks for no state")
-    }
-
-    async fn drain(&self, _: NodeId) -> Result<(), ControlError> {
-        unreachable!("forming changes no node")
-    }
-
-    async fn undrain(&self, _: NodeId) -> Result<(), ControlError> {
-        unreachable!("forming changes no node")
-    }
-
-    async fn remove(&self, _: NodeId) -> Result<(), ControlError> {
-        unreachable!("forming changes no node")
-    }
-
-    async fn replace(&self, _: NodeId, _: Option<NodeId>, _: DataLoss) -> Result<(), ControlError> {
-        unreachable!("forming changes no node")
-    }
-
-    async fn change_settings(&self, _: SettingsChange) -> Result<(), ControlError> {
-        unreachable!("forming changes no settings")
-    }
-
-    async fn upgrade(&self) -> Result<String, ControlError> {
-        unreachable!("forming asks for no upgrade")
-    }
-
-    async fn finish_upgrade(&self) -> Result<(), ControlError> {
-        unreachable!("forming finishes no upgrade")
+#[async_trait]
+impl AdminApi for At {
+    async fn operate(&self, request: AdminRequest) -> Result<String, ControlError> {
+        unreachable!("forming does not ask for {request:?}")
     }
 }
 

@@ -1,8 +1,6 @@
 //! A node that does nothing but answer what it is told to.
 
-use crate::control::{
-    Control, ControlError, DataLoss, DisksRequest, Formation, Hello, RootKeysRequest, SettingsChange,
-};
+use crate::{AdminApi, AdminRequest, Control, ControlError, EMPTY_REPLY, Formation, Hello};
 use async_trait::async_trait;
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use std::sync::{Mutex, PoisonError};
@@ -16,26 +14,8 @@ pub enum Asked {
     Join(NodeId, NodeInfo, FormatLevel),
     /// [`Control::invite`].
     Invite(String),
-    /// [`Control::drain`].
-    Drain(NodeId),
-    /// [`Control::undrain`].
-    Undrain(NodeId),
-    /// [`Control::remove`].
-    Remove(NodeId),
-    /// [`Control::replace`].
-    Replace(NodeId, Option<NodeId>, DataLoss),
-    /// [`Control::change_settings`].
-    ChangeSettings(SettingsChange),
-    /// [`Control::finish_upgrade`].
-    FinishUpgrade,
-    /// [`Control::replace_identity_key`].
-    ReplaceIdentityKey,
-    /// [`Control::root_keys`].
-    RootKeys(RootKeysRequest),
-    /// [`Control::disks`].
-    Disks(DisksRequest),
-    /// [`Control::add`].
-    Add(String),
+    /// [`AdminApi::operate`].
+    Admin(AdminRequest),
 }
 
 /// Answers every call in the same way, and remembers what it was asked to do.
@@ -97,55 +77,18 @@ impl Control for ScriptedControl {
     async fn invite(&self, seed: String) -> Result<(), ControlError> {
         self.done(Asked::Invite(seed))
     }
+}
 
-    async fn status(&self) -> Result<String, ControlError> {
-        self.status.clone()
-    }
-
-    async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
-        self.done(Asked::Drain(node))
-    }
-
-    async fn undrain(&self, node: NodeId) -> Result<(), ControlError> {
-        self.done(Asked::Undrain(node))
-    }
-
-    async fn remove(&self, node: NodeId) -> Result<(), ControlError> {
-        self.done(Asked::Remove(node))
-    }
-
-    async fn replace(&self, old: NodeId, new: Option<NodeId>, loss: DataLoss) -> Result<(), ControlError> {
-        self.done(Asked::Replace(old, new, loss))
-    }
-
-    async fn change_settings(&self, change: SettingsChange) -> Result<(), ControlError> {
-        self.done(Asked::ChangeSettings(change))
-    }
-
-    async fn upgrade(&self) -> Result<String, ControlError> {
-        self.status.clone()
-    }
-
-    async fn finish_upgrade(&self) -> Result<(), ControlError> {
-        self.done(Asked::FinishUpgrade)
-    }
-
-    async fn replace_identity_key(&self) -> Result<(), ControlError> {
-        self.done(Asked::ReplaceIdentityKey)
-    }
-
-    async fn root_keys(&self, request: RootKeysRequest) -> Result<String, ControlError> {
-        self.done(Asked::RootKeys(request))?;
-        self.status.clone()
-    }
-
-    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
-        self.done(Asked::Disks(request))?;
-        self.status.clone()
-    }
-
-    async fn add(&self, address: String) -> Result<NodeId, ControlError> {
-        self.done(Asked::Add(address))?;
-        self.hello.clone().map(|hello| hello.node)
+#[async_trait]
+impl AdminApi for ScriptedControl {
+    async fn operate(&self, request: AdminRequest) -> Result<String, ControlError> {
+        use AdminRequest::*;
+        self.done(Asked::Admin(request.clone()))?;
+        match request {
+            Status | UpgradeStatus | MetricHistory(_) | RootKeys(_) | Disks(_) | Erasure(_) => {
+                self.status.clone()
+            }
+            _ => Ok(EMPTY_REPLY.to_owned()),
+        }
     }
 }

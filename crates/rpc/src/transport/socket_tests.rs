@@ -1,9 +1,9 @@
 //! The transport over real sockets: who gets through, and that the server goes on after those who do not.
 
-use crate::control::{Control as _, ControlError, Hello, JoinStage, Levels};
 use crate::grpc::{RemoteControl, with_control};
 use crate::testing::{ScriptedControl, TestNode, identity, network};
 use crate::transport::{ClusterSecret, Guard, Identity, Listener, Plane, Purpose, Routes, serve};
+use crate::{Control as _, ControlError, Hello, JoinStage, Levels};
 use esker_types::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

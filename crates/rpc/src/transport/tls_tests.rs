@@ -1,9 +1,9 @@
 //! Nodes that speak TLS, and how they get on with those of the first release, which don't.
 
-use crate::control::{Control as _, ControlError, Hello, JoinStage, Levels};
 use crate::grpc::{RemoteControl, with_control};
 use crate::testing::{ScriptedControl, TestNode, identity};
 use crate::transport::{ClusterSecret, Connect, Identity, Network, NodeTls, Routes, TcpConnect, TlsConnect};
+use crate::{Control as _, ControlError, Hello, JoinStage, Levels};
 use esker_types::NodeId;
 use std::sync::Arc;
 use tokio::runtime::Handle;

@@ -3,7 +3,10 @@
 use esker_rpc::grpc::{RemoteControl, with_control};
 use esker_rpc::testing::{Asked, ScriptedControl, TestNode, identity, network};
 use esker_rpc::transport::Routes;
-use esker_rpc::{Control, ControlError, DataLoss, Formation, Hello, JoinStage, Levels, SettingsChange};
+use esker_rpc::{
+    AdminRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello, JoinStage, Levels,
+    RootKeysRequest, SettingsChange,
+};
 use esker_types::{ClusterId, FormatLevel, NodeId, NodeInfo, NodeRole, NodeRoles};
 use std::num::NonZeroU8;
 use std::sync::Arc;
@@ -33,29 +36,33 @@ async fn answers_arrive_as_they_were_given(control: &dyn Control, node: &Scripte
     assert_eq!(control.form(formation.clone()).await, Ok(()));
     assert_eq!(control.join(NodeId(7), info.clone(), FormatLevel::NEWEST).await, Ok(()));
     assert_eq!(control.invite("seed:1".to_owned()).await, Ok(()));
-    assert_eq!(control.drain(NodeId(7)).await, Ok(()));
-    assert_eq!(control.undrain(NodeId(7)).await, Ok(()));
-    assert_eq!(control.remove(NodeId(8)).await, Ok(()));
-    assert_eq!(control.replace(NodeId(7), None, DataLoss::Refused).await, Ok(()));
-    assert_eq!(control.replace(NodeId(7), Some(NodeId(0)), DataLoss::Accepted).await, Ok(()));
-    let both = SettingsChange { replicas: NonZeroU8::new(5), voters: NonZeroU8::new(255) };
-    assert_eq!(control.change_settings(both).await, Ok(()));
-    assert_eq!(control.change_settings(SettingsChange::default()).await, Ok(()));
-    assert_eq!(control.upgrade().await, Ok("{\"a\": 1}".to_owned()));
-    assert_eq!(control.finish_upgrade().await, Ok(()));
-    let asked = [
+    let mut asked = vec![
+        Asked::Admin(AdminRequest::Status),
         Asked::Form(formation),
         Asked::Join(NodeId(7), info, FormatLevel::NEWEST),
         Asked::Invite("seed:1".to_owned()),
-        Asked::Drain(NodeId(7)),
-        Asked::Undrain(NodeId(7)),
-        Asked::Remove(NodeId(8)),
-        Asked::Replace(NodeId(7), None, DataLoss::Refused),
-        Asked::Replace(NodeId(7), Some(NodeId(0)), DataLoss::Accepted),
-        Asked::ChangeSettings(both),
-        Asked::ChangeSettings(SettingsChange::default()),
-        Asked::FinishUpgrade,
     ];
+    let both = SettingsChange { replicas: NonZeroU8::new(5), voters: NonZeroU8::new(255) };
+    let (empty, json) = ("{}", "{\"a\": 1}");
+    for (request, reply) in [
+        (AdminRequest::Drain(NodeId(7)), empty),
+        (AdminRequest::Undrain(NodeId(7)), empty),
+        (AdminRequest::Remove(NodeId(8)), empty),
+        (AdminRequest::Replace(NodeId(7), None, DataLoss::Refused), empty),
+        (AdminRequest::Replace(NodeId(7), Some(NodeId(0)), DataLoss::Accepted), empty),
+        (AdminRequest::ChangeSettings(both), empty),
+        (AdminRequest::ChangeSettings(SettingsChange::default()), empty),
+        (AdminRequest::FinishUpgrade, empty),
+        (AdminRequest::ReplaceIdentityKey, empty),
+        (AdminRequest::UpgradeStatus, json),
+        (AdminRequest::MetricHistory(NodeId(7)), json),
+        (AdminRequest::RootKeys(RootKeysRequest::Retire("0a".to_owned())), json),
+        (AdminRequest::Disks(DisksRequest::List), json),
+        (AdminRequest::Disks(DisksRequest::Replace("/mnt/d1".to_owned())), json),
+    ] {
+        assert_eq!(control.operate(request.clone()).await.as_deref(), Ok(reply), "{request:?}");
+        asked.push(Asked::Admin(request));
+    }
     assert_eq!(node.asked(), asked);
 }
 
@@ -63,7 +70,7 @@ async fn errors_arrive_as_they_were_given(control: &dyn Control, error: &Control
     assert_eq!(control.hello().await.as_ref(), Err(error));
     assert_eq!(control.status().await.as_ref(), Err(error));
     assert_eq!(control.invite(String::new()).await.as_ref(), Err(error));
-    assert_eq!(control.drain(NodeId(1)).await.as_ref(), Err(error));
+    assert_eq!(control.operate(AdminRequest::Drain(NodeId(1))).await.as_ref(), Err(error));
 }
 
 async fn remote(control: Arc<ScriptedControl>) -> (TestNode, RemoteControl) {

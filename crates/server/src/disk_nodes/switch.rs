@@ -9,10 +9,9 @@ use esker_index::outcome::{Outcome, Refusal};
 use esker_index::query::{Answer, Query};
 use esker_jobs::Pacer;
 use esker_rpc::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureRequest, Formation,
-    Hello, IdentityKeyBytes, Metadata, MetadataError, Proposal, RootKeysRequest, SettingsChange,
+    AdminApi, AdminRequest, BackupReply, BackupRequest, ControlError, Metadata, MetadataError, Proposal,
 };
-use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo, Timestamp};
+use esker_types::{FormatLevel, GroupId, Timestamp};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -67,15 +66,6 @@ impl Switch {
             return Some(result);
         }
         timeout(CUT_OFF_TIMEOUT, node.cut_off.cancelled()).await.is_err().then_some(result)
-    }
-
-    async fn command<T, F>(&self, call: impl FnOnce(Arc<dyn Control>) -> F) -> Result<T, ControlError>
-    where
-        T: Send + 'static,
-        F: Future<Output = Result<T, ControlError>> + Send + 'static,
-    {
-        let node = self.control_node().await?;
-        node.run(|node| call(node.serving().control.clone())).await.ok_or_else(stopped)?
     }
 
     /// Notes the level that a node knows, and returns the highest so far.
@@ -187,49 +177,22 @@ impl IdentityKeys for Switch {
     }
 }
 
-/// Implements [`Control`] by passing each call on. The lint catches a method with a default that is not listed.
-macro_rules! pass_on {
-    ($($method:ident($($name:ident: $type:ty),*) -> $reply:ty;)*) => {
-        #[async_trait]
-        #[warn(clippy::missing_trait_methods)]
-        impl Control for Switch {
-            $(async fn $method(&self, $($name: $type),*) -> Result<$reply, ControlError> {
-                self.command(|control| async move { control.$method($($name),*).await }).await
-            })*
+#[async_trait]
+impl AdminApi for Switch {
+    async fn operate(&self, request: AdminRequest) -> Result<String, ControlError> {
+        let node = self.control_node().await?;
+        let reply = node.run(|node| async move { node.serving().control.operate(request).await });
+        reply.await.ok_or_else(stopped)?
+    }
 
-            async fn backup(&self, request: BackupRequest) -> Result<BackupReply, ControlError> {
-                let node = self.control_node().await?;
-                let reply = node.run(|node| async move {
-                    let reply = node.serving().control.backup(request).await;
-                    reply.map(|reply| node.relay(reply, stopped()))
-                });
-                reply.await.ok_or_else(stopped)?
-            }
-        }
-    };
-}
-
-pass_on! {
-    hello() -> Hello;
-    form(formation: Formation) -> ();
-    join(node: NodeId, info: NodeInfo, newest: FormatLevel) -> ();
-    invite(seed: String) -> ();
-    status() -> String;
-    drain(node: NodeId) -> ();
-    undrain(node: NodeId) -> ();
-    remove(node: NodeId) -> ();
-    replace(old: NodeId, new: Option<NodeId>, loss: DataLoss) -> ();
-    change_settings(change: SettingsChange) -> ();
-    metric_history(node: NodeId) -> String;
-    replica_status(group: GroupId) -> String;
-    upgrade() -> String;
-    finish_upgrade() -> ();
-    identity_key() -> IdentityKeyBytes;
-    replace_identity_key() -> ();
-    root_keys(request: RootKeysRequest) -> String;
-    disks(request: DisksRequest) -> String;
-    erasure(request: ErasureRequest) -> String;
-    add(address: String) -> NodeId;
+    async fn backup(&self, request: BackupRequest) -> Result<BackupReply, ControlError> {
+        let node = self.control_node().await?;
+        let reply = node.run(|node| async move {
+            let reply = node.serving().control.backup(request).await;
+            reply.map(|reply| node.relay(reply, stopped()))
+        });
+        reply.await.ok_or_else(stopped)?
+    }
 }
 
 #[cfg(test)]

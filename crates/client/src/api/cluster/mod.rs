@@ -6,3 +6,10 @@ pub mod groups;
 pub mod root_keys;
 pub mod status;
 pub mod upgrade;
+
+/// The reply to `esker admin node add`.
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
+pub struct AddedNode {
+    /// Its id, in hexadecimal.
+    pub node: String,
+}

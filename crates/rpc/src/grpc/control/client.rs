@@ -1,14 +1,14 @@
 //! Controls a node in another process.
 
-use crate::control::{
-    Control, ControlError, DataLoss, DisksRequest, Formation, Hello, IdentityKeyBytes, RootKeysRequest,
-    SettingsChange,
-};
 use crate::grpc::call::{Lost, within};
 use crate::grpc::control::convert;
 use crate::grpc::proto::control::control_client::ControlClient;
 use crate::grpc::proto::control::{self as proto, hello_reply, identity_key_reply, status_reply};
 use crate::transport::{AddressError, AuthChannel, Network, Plane, Purpose};
+use crate::{
+    AdminApi, AdminRequest, Control, ControlError, DataLoss, DisksRequest, EMPTY_REPLY, Formation, Hello,
+    IdentityKeyBytes,
+};
 use async_trait::async_trait;
 use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo};
 use std::time::Duration;
@@ -41,18 +41,20 @@ fn done(reply: Result<proto::DoneReply, Lost>) -> Result<(), ControlError> {
     reply?.failure.map_or(Ok(()), |failure| Err(failure.into()))
 }
 
-/// What a node says that does not know a call: its release is older than that.
-fn or_refused<R>(
-    reply: Result<Response<R>, Status>,
-    refused: impl FnOnce(proto::Failure) -> R,
-) -> Result<Response<R>, Status> {
-    match reply {
-        Err(status) if status.code() == Code::Unimplemented => {
-            let why = "this node runs an older release, which knows nothing of it: ask one that was upgraded";
-            Ok(Response::new(refused(ControlError::Refused(why.to_owned()).into())))
-        }
-        reply => reply,
-    }
+/// Makes a call. After `or` comes the reply that stands in for a node whose release is older than the call.
+macro_rules! call {
+    ($control:ident.$method:ident($request:expr), $limit:expr $(, or $refusal:expr)?) => {{
+        let mut client = $control.client.clone();
+        let call = |request| async move {
+            client.$method(request).await$(.or_else(|status| too_old(status).map($refusal).map(Response::new)))?
+        };
+        within($limit, $request, call).await
+    }};
+}
+
+fn too_old(status: Status) -> Result<proto::Failure, Status> {
+    let why = "this node runs an older release, which knows nothing of it: ask one that was upgraded";
+    (status.code() == Code::Unimplemented).then(|| ControlError::Refused(why.to_owned()).into()).ok_or(status)
 }
 
 fn text(reply: Result<proto::StatusReply, Lost>) -> Result<String, ControlError> {
@@ -66,9 +68,7 @@ fn text(reply: Result<proto::StatusReply, Lost>) -> Result<String, ControlError>
 #[async_trait]
 impl Control for RemoteControl {
     async fn hello(&self) -> Result<Hello, ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.hello(request).await };
-        match within(ANSWER_LIMIT, proto::HelloRequest {}, call).await?.result {
+        match call!(self.hello(proto::HelloRequest {}), ANSWER_LIMIT)?.result {
             Some(hello_reply::Result::Hello(hello)) => {
                 convert::read_hello(hello).ok_or_else(|| Lost::malformed().into())
             }
@@ -78,98 +78,27 @@ impl Control for RemoteControl {
     }
 
     async fn form(&self, formation: Formation) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.form(request).await };
-        done(within(CHANGE_LIMIT, convert::formation(formation), call).await)
+        done(call!(self.form(convert::formation(formation)), CHANGE_LIMIT))
     }
 
     async fn join(&self, node: NodeId, info: NodeInfo, newest: FormatLevel) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.join(request).await };
         let newest_level = newest.number().into();
         let request = proto::JoinRequest { node: node.0, info: Some(convert::info(info)), newest_level };
-        done(within(CHANGE_LIMIT, request, call).await)
+        done(call!(self.join(request), CHANGE_LIMIT))
     }
 
     async fn invite(&self, seed: String) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.invite(request).await };
-        done(within(CHANGE_LIMIT, proto::InviteRequest { seed }, call).await)
-    }
-
-    async fn status(&self) -> Result<String, ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.status(request).await };
-        text(within(ANSWER_LIMIT * 2, proto::StatusRequest {}, call).await)
-    }
-
-    async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.metric_history(request).await };
-        text(within(ANSWER_LIMIT, proto::MetricHistoryRequest { node: node.0 }, call).await)
+        done(call!(self.invite(proto::InviteRequest { seed }), CHANGE_LIMIT))
     }
 
     async fn replica_status(&self, group: GroupId) -> Result<String, ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.replica_status(request).await };
-        text(within(ANSWER_LIMIT, proto::ReplicaStatusRequest { group: group.0.into() }, call).await)
-    }
-
-    async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.drain(request).await };
-        done(within(CHANGE_LIMIT, proto::DrainRequest { node: node.0 }, call).await)
-    }
-
-    async fn undrain(&self, node: NodeId) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.undrain(request).await };
-        done(within(CHANGE_LIMIT, proto::UndrainRequest { node: node.0 }, call).await)
-    }
-
-    async fn remove(&self, node: NodeId) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.remove(request).await };
-        done(within(CHANGE_LIMIT, proto::RemoveRequest { node: node.0 }, call).await)
-    }
-
-    async fn replace(&self, old: NodeId, new: Option<NodeId>, loss: DataLoss) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.replace(request).await };
-        let request = proto::ReplaceRequest {
-            old: old.0,
-            new: new.map(|node| node.0),
-            accept_data_loss: loss == DataLoss::Accepted,
-        };
-        done(within(CHANGE_LIMIT, request, call).await)
-    }
-
-    async fn change_settings(&self, change: SettingsChange) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let call = |request| async move { client.change_settings(request).await };
-        done(within(CHANGE_LIMIT, convert::settings_change(change), call).await)
-    }
-
-    async fn upgrade(&self) -> Result<String, ControlError> {
-        let mut client = self.client.clone();
-        let refused = |failure| proto::StatusReply { result: Some(status_reply::Result::Failure(failure)) };
-        let call = |request| async move { or_refused(client.upgrade(request).await, refused) };
-        text(within(ANSWER_LIMIT * 2, proto::UpgradeRequest {}, call).await)
-    }
-
-    async fn finish_upgrade(&self) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let refused = |failure| proto::DoneReply { failure: Some(failure) };
-        let call = |request| async move { or_refused(client.finish_upgrade(request).await, refused) };
-        done(within(CHANGE_LIMIT, proto::FinishUpgradeRequest {}, call).await)
+        text(call!(self.replica_status(proto::ReplicaStatusRequest { group: group.0.into() }), ANSWER_LIMIT))
     }
 
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
-        let mut client = self.client.clone();
-        let refused =
+        let no_key =
             |failure| proto::IdentityKeyReply { result: Some(identity_key_reply::Result::Failure(failure)) };
-        let call = |request| async move { or_refused(client.identity_key(request).await, refused) };
-        match within(ANSWER_LIMIT, proto::IdentityKeyRequest {}, call).await?.result {
+        match call!(self.identity_key(proto::IdentityKeyRequest {}), ANSWER_LIMIT, or no_key)?.result {
             Some(identity_key_reply::Result::Key(key)) => {
                 key.as_ref().try_into().map(IdentityKeyBytes).map_err(|_| Lost::malformed().into())
             }
@@ -177,29 +106,52 @@ impl Control for RemoteControl {
             None => Err(Lost::malformed().into()),
         }
     }
+}
 
-    async fn replace_identity_key(&self) -> Result<(), ControlError> {
-        let mut client = self.client.clone();
-        let refused = |failure| proto::DoneReply { failure: Some(failure) };
-        let call = |request| async move { or_refused(client.replace_identity_key(request).await, refused) };
-        done(within(CHANGE_LIMIT, proto::ReplaceIdentityKeyRequest {}, call).await)
-    }
-
-    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
-        let mut client = self.client.clone();
-        let refused = |failure| proto::StatusReply { result: Some(status_reply::Result::Failure(failure)) };
-        let call = |request| async move { or_refused(client.disks(request).await, refused) };
-        let (limit, replace) = match request {
-            DisksRequest::List => (ANSWER_LIMIT, String::new()),
-            DisksRequest::Replace(address) => (CHANGE_LIMIT, address),
-        };
-        text(within(limit, proto::DisksRequest { replace }, call).await)
-    }
-
-    async fn root_keys(&self, request: RootKeysRequest) -> Result<String, ControlError> {
-        let mut client = self.client.clone();
-        let refused = |failure| proto::StatusReply { result: Some(status_reply::Result::Failure(failure)) };
-        let call = |request| async move { or_refused(client.root_keys(request).await, refused) };
-        text(within(CHANGE_LIMIT, convert::root_keys_request(request), call).await)
+/// The requests that were released with a gRPC method. Newer ones use signed HTTP only.
+#[async_trait]
+impl AdminApi for RemoteControl {
+    async fn operate(&self, request: AdminRequest) -> Result<String, ControlError> {
+        use AdminRequest::*;
+        let no_text = |failure| proto::StatusReply { result: Some(status_reply::Result::Failure(failure)) };
+        let not_done = |failure| proto::DoneReply { failure: Some(failure) };
+        let empty = |reply| done(reply).map(|()| EMPTY_REPLY.to_owned());
+        match request {
+            Status => text(call!(self.status(proto::StatusRequest {}), ANSWER_LIMIT * 2)),
+            MetricHistory(NodeId(node)) => {
+                text(call!(self.metric_history(proto::MetricHistoryRequest { node }), ANSWER_LIMIT))
+            }
+            Drain(NodeId(node)) => empty(call!(self.drain(proto::DrainRequest { node }), CHANGE_LIMIT)),
+            Undrain(NodeId(node)) => empty(call!(self.undrain(proto::UndrainRequest { node }), CHANGE_LIMIT)),
+            Remove(NodeId(node)) => empty(call!(self.remove(proto::RemoveRequest { node }), CHANGE_LIMIT)),
+            Replace(NodeId(old), new, loss) => {
+                let (new, accept_data_loss) = (new.map(|node| node.0), loss == DataLoss::Accepted);
+                empty(call!(self.replace(proto::ReplaceRequest { old, new, accept_data_loss }), CHANGE_LIMIT))
+            }
+            ChangeSettings(change) => {
+                empty(call!(self.change_settings(convert::settings_change(change)), CHANGE_LIMIT))
+            }
+            UpgradeStatus => {
+                text(call!(self.upgrade(proto::UpgradeRequest {}), ANSWER_LIMIT * 2, or no_text))
+            }
+            FinishUpgrade => {
+                empty(call!(self.finish_upgrade(proto::FinishUpgradeRequest {}), CHANGE_LIMIT, or not_done))
+            }
+            ReplaceIdentityKey => {
+                let request = proto::ReplaceIdentityKeyRequest {};
+                empty(call!(self.replace_identity_key(request), CHANGE_LIMIT, or not_done))
+            }
+            RootKeys(request) => {
+                text(call!(self.root_keys(convert::root_keys_request(request)), CHANGE_LIMIT, or no_text))
+            }
+            Disks(request) => {
+                let (limit, replace) = match request {
+                    DisksRequest::List => (ANSWER_LIMIT, String::new()),
+                    DisksRequest::Replace(address) => (CHANGE_LIMIT, address),
+                };
+                text(call!(self.disks(proto::DisksRequest { replace }), limit, or no_text))
+            }
+            _ => Err(ControlError::Refused("this request has to be sent to the S3 port".to_owned())),
+        }
     }
 }

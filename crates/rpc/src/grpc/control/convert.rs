@@ -1,8 +1,8 @@
 //! Between the domain's words of control and their messages. Reading gives none for what makes no sense.
 
-use crate::control::{ControlError, Formation, Hello, JoinStage, Levels, RootKeysRequest, SettingsChange};
 use crate::grpc::call::Lost;
 use crate::grpc::proto::control as proto;
+use crate::{ControlError, Formation, Hello, JoinStage, Levels, RootKeysRequest, SettingsChange};
 use bytes::Bytes;
 use esker_types::{ClusterId, FormatLevel, NodeId, NodeInfo, NodeRoles};
 use proto::failure::Kind;

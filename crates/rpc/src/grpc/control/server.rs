@@ -1,11 +1,11 @@
 //! Lets other processes control this node.
 
-use crate::control::{Control, ControlError, DataLoss, DisksRequest};
 use crate::grpc::call::malformed;
 use crate::grpc::control::convert;
 use crate::grpc::proto::control::control_server::{Control as ControlCalls, ControlServer};
 use crate::grpc::proto::control::{self as proto, hello_reply, identity_key_reply, status_reply};
 use crate::transport::Routes;
+use crate::{AdminRequest, Control, ControlError, DataLoss, DisksRequest};
 use esker_types::{GroupId, NodeId};
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
@@ -20,14 +20,15 @@ struct Service {
 }
 
 type Done = Result<Response<proto::DoneReply>, Status>;
+type Text = Result<Response<proto::StatusReply>, Status>;
 
 #[allow(clippy::unnecessary_wraps, reason = "it is what every call returns")]
-fn done(result: Result<(), ControlError>) -> Done {
+fn done<T>(result: Result<T, ControlError>) -> Done {
     Ok(Response::new(proto::DoneReply { failure: result.err().map(Into::into) }))
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "it is what every call returns")]
-fn text(result: Result<String, ControlError>) -> Result<Response<proto::StatusReply>, Status> {
+fn text(result: Result<String, ControlError>) -> Text {
     let result = match result {
         Ok(json) => status_reply::Result::Json(json),
         Err(error) => status_reply::Result::Failure(error.into()),
@@ -60,57 +61,52 @@ impl ControlCalls for Service {
         done(self.control.invite(request.into_inner().seed).await)
     }
 
-    async fn status(&self, _: Request<proto::StatusRequest>) -> Result<Response<proto::StatusReply>, Status> {
+    async fn status(&self, _: Request<proto::StatusRequest>) -> Text {
         text(self.control.status().await)
     }
 
-    async fn metric_history(
-        &self,
-        request: Request<proto::MetricHistoryRequest>,
-    ) -> Result<Response<proto::StatusReply>, Status> {
-        text(self.control.metric_history(NodeId(request.into_inner().node)).await)
+    async fn metric_history(&self, request: Request<proto::MetricHistoryRequest>) -> Text {
+        text(self.control.operate(AdminRequest::MetricHistory(NodeId(request.into_inner().node))).await)
     }
 
-    async fn replica_status(
-        &self,
-        request: Request<proto::ReplicaStatusRequest>,
-    ) -> Result<Response<proto::StatusReply>, Status> {
+    async fn replica_status(&self, request: Request<proto::ReplicaStatusRequest>) -> Text {
         let group = u16::try_from(request.into_inner().group).map_err(|_| malformed("group"))?;
         text(self.control.replica_status(GroupId(group)).await)
     }
 
     async fn drain(&self, request: Request<proto::DrainRequest>) -> Done {
-        done(self.control.drain(NodeId(request.into_inner().node)).await)
+        done(self.control.operate(AdminRequest::Drain(NodeId(request.into_inner().node))).await)
     }
 
     async fn undrain(&self, request: Request<proto::UndrainRequest>) -> Done {
-        done(self.control.undrain(NodeId(request.into_inner().node)).await)
+        done(self.control.operate(AdminRequest::Undrain(NodeId(request.into_inner().node))).await)
     }
 
     async fn remove(&self, request: Request<proto::RemoveRequest>) -> Done {
-        done(self.control.remove(NodeId(request.into_inner().node)).await)
+        done(self.control.operate(AdminRequest::Remove(NodeId(request.into_inner().node))).await)
     }
 
     async fn replace(&self, request: Request<proto::ReplaceRequest>) -> Done {
         let proto::ReplaceRequest { old, new, accept_data_loss } = request.into_inner();
         let loss = if accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
-        done(self.control.replace(NodeId(old), new.map(NodeId), loss).await)
+        done(self.control.operate(AdminRequest::Replace(NodeId(old), new.map(NodeId), loss)).await)
     }
 
     async fn change_settings(&self, request: Request<proto::ChangeSettingsRequest>) -> Done {
         let change = convert::read_settings_change(request.into_inner());
-        done(self.control.change_settings(change.ok_or_else(|| malformed("number"))?).await)
+        done(
+            self.control
+                .operate(AdminRequest::ChangeSettings(change.ok_or_else(|| malformed("number"))?))
+                .await,
+        )
     }
 
-    async fn upgrade(
-        &self,
-        _: Request<proto::UpgradeRequest>,
-    ) -> Result<Response<proto::StatusReply>, Status> {
-        text(self.control.upgrade().await)
+    async fn upgrade(&self, _: Request<proto::UpgradeRequest>) -> Text {
+        text(self.control.operate(AdminRequest::UpgradeStatus).await)
     }
 
     async fn finish_upgrade(&self, _: Request<proto::FinishUpgradeRequest>) -> Done {
-        done(self.control.finish_upgrade().await)
+        done(self.control.operate(AdminRequest::FinishUpgrade).await)
     }
 
     async fn identity_key(
@@ -125,22 +121,20 @@ impl ControlCalls for Service {
     }
 
     async fn replace_identity_key(&self, _: Request<proto::ReplaceIdentityKeyRequest>) -> Done {
-        done(self.control.replace_identity_key().await)
+        done(self.control.operate(AdminRequest::ReplaceIdentityKey).await)
     }
 
-    async fn disks(
-        &self,
-        request: Request<proto::DisksRequest>,
-    ) -> Result<Response<proto::StatusReply>, Status> {
+    async fn disks(&self, request: Request<proto::DisksRequest>) -> Text {
         let proto::DisksRequest { replace } = request.into_inner();
         let request = if replace.is_empty() { DisksRequest::List } else { DisksRequest::Replace(replace) };
-        text(self.control.disks(request).await)
+        text(self.control.operate(AdminRequest::Disks(request)).await)
     }
 
-    async fn root_keys(
-        &self,
-        request: Request<proto::RootKeysRequest>,
-    ) -> Result<Response<proto::StatusReply>, Status> {
-        text(self.control.root_keys(convert::read_root_keys_request(request.into_inner())).await)
+    async fn root_keys(&self, request: Request<proto::RootKeysRequest>) -> Text {
+        text(
+            self.control
+                .operate(AdminRequest::RootKeys(convert::read_root_keys_request(request.into_inner())))
+                .await,
+        )
     }
 }
