@@ -14,6 +14,7 @@ use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{GetIdentityChanges, GetTopology, ListIdentities};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
@@ -258,30 +259,32 @@ impl Identities {
     }
 
     /// The same, at least `pause` after the last look began.
-    async fn look(&self, pause: Duration) {
-        let begun = self.begun.load(Ordering::Relaxed);
-        let mut succeeded = self.look.lock().await;
-        if *succeeded > begun {
-            return;
-        }
-        let last = self.known.read().unwrap_or_else(PoisonError::into_inner).as_of;
-        let since = last.map_or(pause, |last| self.clock.monotonic().saturating_sub(last));
-        if since < pause {
-            // Bounds how often strangers make it read; there is no event to wait for.
-            sleep(pause - since).await;
-        }
-        let (number, now) = (self.begun.fetch_add(1, Ordering::Relaxed) + 1, self.clock.monotonic());
-        match self.read().await {
-            Ok(directory) => {
-                if last.is_none() {
-                    tracing::info!(account = %directory.first_account().id, "clients know the root account by this id");
-                }
-                let known = Known { directory, as_of: Some(now) };
-                *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
-                *succeeded = number;
+    fn look(&self, pause: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let begun = self.begun.load(Ordering::Relaxed);
+            let mut succeeded = self.look.lock().await;
+            if *succeeded > begun {
+                return;
             }
-            Err(error) => tracing::debug!(%error, "can't read which users there are"),
-        }
+            let last = self.known.read().unwrap_or_else(PoisonError::into_inner).as_of;
+            let since = last.map_or(pause, |last| self.clock.monotonic().saturating_sub(last));
+            if since < pause {
+                // Bounds how often strangers make it read; there is no event to wait for.
+                sleep(pause - since).await;
+            }
+            let (number, now) = (self.begun.fetch_add(1, Ordering::Relaxed) + 1, self.clock.monotonic());
+            match self.read().await {
+                Ok(directory) => {
+                    if last.is_none() {
+                        tracing::info!(account = %directory.first_account().id, "clients know the root account by this id");
+                    }
+                    let known = Known { directory, as_of: Some(now) };
+                    *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
+                    *succeeded = number;
+                }
+                Err(error) => tracing::debug!(%error, "can't read which users there are"),
+            }
+        })
     }
 
     async fn read(&self) -> Result<Directory, S3Error> {

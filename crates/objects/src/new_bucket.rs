@@ -12,6 +12,7 @@ use esker_index::query::GetBucket;
 use esker_index::records::DirectoryState;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketLock, BucketName, FormatLevel, GroupId, VersioningState};
+use futures::future::BoxFuture;
 
 /// Tries to create a bucket whose name is being given back, or whose first creation was interrupted, before the
 /// client is asked to try again.
@@ -56,31 +57,37 @@ impl Objects {
     /// # Errors
     /// `BucketAlreadyExists` if another account has the name; `NotImplemented` until an upgrade is finished;
     /// `OperationAborted` if others keep creating and deleting it.
-    pub async fn create_bucket(&self, new: NewBucket<'_>) -> Result<Creation, S3Error> {
-        self.create_bucket_in(new, self.metadata.group_for(new.name).await?).await
+    pub fn create_bucket<'a>(&'a self, new: NewBucket<'a>) -> BoxFuture<'a, Result<Creation, S3Error>> {
+        Box::pin(async move { self.create_bucket_in(new, self.metadata.group_for(new.name).await?).await })
     }
 
     /// The same in this group.
-    pub async fn create_bucket_in(&self, new: NewBucket<'_>, group: GroupId) -> Result<Creation, S3Error> {
-        if *new.beginnings != Beginnings::default() {
-            self.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
-        }
-        for _ in 0..CREATE_TRIES {
-            match take_name(self, new, group).await? {
-                Taken::Now(route, begun) => {
-                    let is_as_asked = begun == *new.beginnings;
-                    let shown = open_and_show(self, new, route, begun).await?;
-                    if is_as_asked && shown == Shown::Yes {
-                        return Ok(Creation::Created(route));
-                    }
-                    // Otherwise it was another's creation, which asked for something else. The next try finds what came of it.
-                }
-                Taken::Before(route) if is_open(self, route).await? => return Ok(Creation::Existed),
-                // Its deletion left the name taken.
-                Taken::Before(route) => self.free_bucket_name(new.name, route).await.map_err(s3_error)?,
+    pub fn create_bucket_in<'a>(
+        &'a self,
+        new: NewBucket<'a>,
+        group: GroupId,
+    ) -> BoxFuture<'a, Result<Creation, S3Error>> {
+        Box::pin(async move {
+            if *new.beginnings != Beginnings::default() {
+                self.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
             }
-        }
-        Err(ErrorCode::OperationAborted.into())
+            for _ in 0..CREATE_TRIES {
+                match take_name(self, new, group).await? {
+                    Taken::Now(route, begun) => {
+                        let is_as_asked = begun == *new.beginnings;
+                        let shown = open_and_show(self, new, route, begun).await?;
+                        if is_as_asked && shown == Shown::Yes {
+                            return Ok(Creation::Created(route));
+                        }
+                        // Otherwise it was another's creation, which asked for something else. The next try finds what came of it.
+                    }
+                    Taken::Before(route) if is_open(self, route).await? => return Ok(Creation::Existed),
+                    // Its deletion left the name taken.
+                    Taken::Before(route) => self.free_bucket_name(new.name, route).await.map_err(s3_error)?,
+                }
+            }
+            Err(ErrorCode::OperationAborted.into())
+        })
     }
 
     /// Removes the name of a sealed incarnation from the directory.

@@ -17,6 +17,7 @@ use esker_types::{
     BucketId, BucketName, ETagCondition, FormatLevel, Moment, ObjectKey, Sequence, SnapshotName, Timestamp,
     VersionId,
 };
+use futures::future::BoxFuture;
 
 /// A moment, resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,39 +60,45 @@ impl Objects {
     /// # Errors
     /// `InvalidArgument` for a moment that is still to come, `InvalidRequest` for one before the bucket's past begins,
     /// `NoSuchBucket` for an unknown snapshot.
-    pub async fn view(&self, bucket: &BucketRef, moment: Moment) -> Result<At, S3Error> {
-        let name = if let Moment::Snapshot(name) = moment { Some(name) } else { None };
-        if name.is_some() && self.metadata.level(self.route(bucket).await?.0.group) < FormatLevel::Five {
-            return Err(no_such_snapshot(bucket, name));
-        }
-        let mut has_waited = false;
-        loop {
-            let (route, answer) = self.ask(bucket, |bucket| ResolveMoment { bucket, moment }).await?;
-            match answer {
-                MomentAnswer::Exact(sequence) => return Ok(sequence.into()),
-                MomentAnswer::Snapshot(sequence) => return Ok(At { sequence, is_snapshot: true }),
-                MomentAnswer::NoSuchSnapshot => return Err(no_such_snapshot(bucket, name)),
-                MomentAnswer::TooEarly(from, since) => {
-                    let created = self.directory_entry(bucket).await?.map(|entry| entry.created);
-                    let is_later = |time: &Timestamp| matches!(moment, Moment::Second(second) if second <= time.seconds());
-                    return Err(too_early(created.filter(is_later), from, since));
+    pub fn view<'a>(&'a self, bucket: &'a BucketRef, moment: Moment) -> BoxFuture<'a, Result<At, S3Error>> {
+        Box::pin(async move {
+            let name = if let Moment::Snapshot(name) = moment { Some(name) } else { None };
+            if name.is_some() && self.metadata.level(self.route(bucket).await?.0.group) < FormatLevel::Five {
+                return Err(no_such_snapshot(bucket, name));
+            }
+            let mut has_waited = false;
+            loop {
+                let (route, answer) = self.ask(bucket, |bucket| ResolveMoment { bucket, moment }).await?;
+                match answer {
+                    MomentAnswer::Exact(sequence) => return Ok(sequence.into()),
+                    MomentAnswer::Snapshot(sequence) => return Ok(At { sequence, is_snapshot: true }),
+                    MomentAnswer::NoSuchSnapshot => return Err(no_such_snapshot(bucket, name)),
+                    MomentAnswer::TooEarly(from, since) => {
+                        let created = self.directory_entry(bucket).await?.map(|entry| entry.created);
+                        let is_later = |time: &Timestamp| matches!(moment, Moment::Second(second) if second <= time.seconds());
+                        return Err(too_early(created.filter(is_later), from, since));
+                    }
+                    MomentAnswer::NoPast => return Err(self.no_past(bucket).await),
+                    MomentAnswer::NotYet => {}
                 }
-                MomentAnswer::NoPast => return Err(self.no_past(bucket).await),
-                MomentAnswer::NotYet => {}
+                let is_over = matches!(moment, Moment::Second(second) if second <= self.now().seconds());
+                if has_waited || !is_over {
+                    let is_mirror = Box::pin(self.bucket_access(bucket)).await?.role() != Role::Primary;
+                    return Err(if is_mirror && is_over {
+                        not_yet_mirrored()
+                    } else {
+                        still_to_come(moment)
+                    });
+                }
+                // Nothing happened in the group since then. Any command moves its time on, before which no change can be dated.
+                has_waited = true;
+                let nothing = Discard { data: Vec::new() };
+                self.metadata
+                    .propose(route.group, nothing.into(), None)
+                    .await
+                    .map_err(crate::refusal::s3_error)?;
             }
-            let is_over = matches!(moment, Moment::Second(second) if second <= self.now().seconds());
-            if has_waited || !is_over {
-                let is_mirror = Box::pin(self.bucket_access(bucket)).await?.role() != Role::Primary;
-                return Err(if is_mirror && is_over { not_yet_mirrored() } else { still_to_come(moment) });
-            }
-            // Nothing happened in the group since then. Any command moves its time on, before which no change can be dated.
-            has_waited = true;
-            let nothing = Discard { data: Vec::new() };
-            self.metadata
-                .propose(route.group, nothing.into(), None)
-                .await
-                .map_err(crate::refusal::s3_error)?;
-        }
+        })
     }
 
     /// Asks about a bucket's past.

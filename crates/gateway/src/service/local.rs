@@ -64,19 +64,15 @@ impl LocalClient {
     }
 
     /// Answers a request. Errors are replies, as on the network.
-    pub fn send(&self, actor: Actor, mut request: Request<impl Into<Body>>) -> BoxFuture<'static, Reply> {
+    pub fn send(&self, actor: Actor, mut request: Request<Body>) -> BoxFuture<'static, Reply> {
         let visitor = Visitor { address: actor.address, scheme: actor.scheme };
         request.extensions_mut().insert(actor);
         self.send_from(visitor, request)
     }
 
     /// Answers a request for nobody in particular, such as AssumeRoleWithWebIdentity.
-    pub fn send_from(
-        &self,
-        visitor: Visitor,
-        request: Request<impl Into<Body>>,
-    ) -> BoxFuture<'static, Reply> {
-        let mut request: Request<BodySource> = request.map(|body| Either::Right(body.into()));
+    pub fn send_from(&self, visitor: Visitor, request: Request<Body>) -> BoxFuture<'static, Reply> {
+        let mut request: Request<BodySource> = request.map(Either::Right);
         let has_body = matches!(*request.method(), Method::PUT | Method::POST);
         if let Some(length) = request.body().size_hint().exact().filter(|_| has_body) {
             request.headers_mut().insert(header::CONTENT_LENGTH, length.into());

@@ -9,6 +9,7 @@ use esker_index::query::{GetBucketSetting, GetMirror};
 use esker_index::records::MirrorRecord;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 impl Objects {
@@ -23,8 +24,7 @@ impl Objects {
         if let Some(access) = kept.filter(|access| access.settings == settings && access.level == level) {
             return Ok(access);
         }
-        // In a box, since it is rare and every request would be larger for it.
-        let access = Arc::new(Box::pin(self.read_access(name, route, settings, level)).await?);
+        let access = Arc::new(self.read_access(name, route, settings, level).await?);
         self.accesses.with(|kept| kept.insert(route.bucket, Arc::clone(&access)));
         Ok(access)
     }
@@ -65,48 +65,51 @@ impl Objects {
     }
 
     /// Reads what a bucket says. It may be newer than `settings`, and is read again then.
-    async fn read_access(
-        &self,
-        name: &BucketName,
+    fn read_access<'a>(
+        &'a self,
+        name: &'a BucketName,
         route: Route,
         settings: u64,
         level: FormatLevel,
-    ) -> Result<BucketAccess, S3Error> {
-        // Otherwise one bucket could be cached with the policy of its successor.
-        let name = &BucketRef::bound(name, route);
-        let (_, summary) = self.bucket(name).await?;
-        let policy: Option<BucketPolicy> = self.bucket_setting(name).await?;
-        let lifecycle = self.readable_rules(name).await?;
-        let replication = if level >= FormatLevel::Five { self.readable_rules(name).await? } else { None };
-        let ownership = Revocable::in_force(self.bucket_setting(name).await?);
-        let acl = match ownership {
-            ObjectOwnership::BucketOwnerEnforced => None,
-            _ => self.bucket_setting(name).await?,
-        };
-        let mirror = match level >= FormatLevel::Five {
-            true => self.ask(name, |bucket| GetMirror { bucket, with_settings: false }).await?.1.0.record,
-            false => MirrorRecord::default(),
-        };
-        Ok(BucketAccess {
-            id: route.bucket,
-            group: route.group,
-            bound: name.clone(),
-            mirror: (mirror != MirrorRecord::default()).then(|| Box::new(mirror)),
-            name: BucketName::clone(name),
-            settings,
-            level,
-            origin: self.origin(name).await?,
-            account: self.account_named(&summary.owner)?,
-            account_name: summary.owner,
-            has_default_retention: summary.lock.is_some_and(|lock| lock.default.is_some()),
-            policy: policy.map(|policy| policy.policy),
-            public_access: Revocable::in_force(self.bucket_setting(name).await?),
-            ownership,
-            acl,
-            lifecycle,
-            replication,
-            website: if level >= FormatLevel::Five { self.readable_rules(name).await? } else { None },
-            encryption: self.bucket_setting(name).await?.unwrap_or_default(),
+    ) -> BoxFuture<'a, Result<BucketAccess, S3Error>> {
+        Box::pin(async move {
+            // Otherwise one bucket could be cached with the policy of its successor.
+            let name = &BucketRef::bound(name, route);
+            let (_, summary) = self.bucket(name).await?;
+            let policy: Option<BucketPolicy> = self.bucket_setting(name).await?;
+            let lifecycle = self.readable_rules(name).await?;
+            let replication =
+                if level >= FormatLevel::Five { self.readable_rules(name).await? } else { None };
+            let ownership = Revocable::in_force(self.bucket_setting(name).await?);
+            let acl = match ownership {
+                ObjectOwnership::BucketOwnerEnforced => None,
+                _ => self.bucket_setting(name).await?,
+            };
+            let mirror = match level >= FormatLevel::Five {
+                true => self.ask(name, |bucket| GetMirror { bucket, with_settings: false }).await?.1.0.record,
+                false => MirrorRecord::default(),
+            };
+            Ok(BucketAccess {
+                id: route.bucket,
+                group: route.group,
+                bound: name.clone(),
+                mirror: (mirror != MirrorRecord::default()).then(|| Box::new(mirror)),
+                name: BucketName::clone(name),
+                settings,
+                level,
+                origin: self.origin(name).await?,
+                account: self.account_named(&summary.owner)?,
+                account_name: summary.owner,
+                has_default_retention: summary.lock.is_some_and(|lock| lock.default.is_some()),
+                policy: policy.map(|policy| policy.policy),
+                public_access: Revocable::in_force(self.bucket_setting(name).await?),
+                ownership,
+                acl,
+                lifecycle,
+                replication,
+                website: if level >= FormatLevel::Five { self.readable_rules(name).await? } else { None },
+                encryption: self.bucket_setting(name).await?.unwrap_or_default(),
+            })
         })
     }
 }

@@ -20,8 +20,8 @@ use crate::observer::{self, Stage};
 use esker_env::{Clock, Random};
 use esker_index::command::{CommandBody, Discard};
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::TypedQuery;
-use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
+use esker_index::query::{Answer, Query, TypedQuery};
+use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{DataId, FormatLevel, GroupId, Timestamp};
 use std::pin::pin;
@@ -87,11 +87,16 @@ impl MetadataClient {
 
     /// Answers a query linearizably.
     pub async fn ask<Q: TypedQuery>(&self, group: GroupId, query: Q) -> Result<Q::Answer, S3Error> {
+        Q::take_answer(self.query(group, query.into()).await?).ok_or_else(|| unanswered(group))
+    }
+
+    /// Not generic, so that the retries are not compiled again for each kind of query.
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, S3Error> {
         let breaker = self.breakers.of(group);
         let asked = pin!(async {
             let mut retry = Retry::new();
             loop {
-                match self.metadata.ask(group, query.clone()).await {
+                match self.metadata.query(group, query.clone()).await {
                     Err(MetadataError::Unavailable(_) | MetadataError::Unknown(_)) => retry.pause().await,
                     settled => return settled,
                 }
@@ -106,13 +111,7 @@ impl MetadataClient {
             // The silence itself is told once.
             Err(circuit_open) => tracing::debug!(%circuit_open, ?group, "a query was given up"),
         }
-        Err(match group {
-            GroupId::DIRECTORY => ErrorCode::ServiceUnavailable.into(),
-            GroupId(group) => S3Error::message(
-                ErrorCode::ServiceUnavailable,
-                format!("Raft group {group} does not answer. See esker admin groups."),
-            ),
-        })
+        Err(unanswered(group))
     }
 
     /// Commits a command. It goes on when the returned future is dropped. `pending` is the stored data that the
@@ -217,6 +216,16 @@ impl MetadataClient {
                 return Err(failure);
             }
         }
+    }
+}
+
+fn unanswered(group: GroupId) -> S3Error {
+    match group {
+        GroupId::DIRECTORY => ErrorCode::ServiceUnavailable.into(),
+        GroupId(group) => S3Error::message(
+            ErrorCode::ServiceUnavailable,
+            format!("Raft group {group} does not answer. See esker admin groups."),
+        ),
     }
 }
 

@@ -16,6 +16,7 @@ use esker_index::records::{CopiedItem, MirroredVersion, Position, ReaderRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId, ObjectKey, Sequence};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -46,68 +47,81 @@ impl Objects {
     ///
     /// # Errors
     /// `HistoryDiverged` and `ChangesExpired` if the mirror can't continue; `InvalidRequest` for data keys without TLS.
-    pub async fn serve_mirror(&self, call: Call, visitor: Visitor<'_>) -> Result<Served, S3Error> {
-        let Call::Of(name, reader, question) = call else {
-            return Ok(Served::Message(encode(&self.mirrorable_buckets(visitor).await?)));
-        };
-        (visitor.may_mirror)(&name)?;
-        // That permission is for the name: no bucket's policy has a say in it.
-        let name = BucketRef::by_name(&name);
-        if !ReaderRecord::is_name(&reader) {
-            return Err(S3Error::message(
-                ErrorCode::InvalidArgument,
-                "The name of the mirror's reader is invalid.",
-            ));
-        }
-        let caller = ReaderCaller { id: READER_OWNER.to_owned(), may_change_others: false };
-        let change = |change| self.change_reader(&name, &reader, &caller, change);
-        Ok(Served::Message(match question {
-            Question::Attach | Question::Head => {
-                if question == Question::Attach {
-                    change(ReaderChange::AddMirror).await?;
+    pub fn serve_mirror<'a>(
+        &'a self,
+        call: Call,
+        visitor: Visitor<'a>,
+    ) -> BoxFuture<'a, Result<Served, S3Error>> {
+        Box::pin(async move {
+            let Call::Of(name, reader, question) = call else {
+                return Ok(Served::Message(encode(&self.mirrorable_buckets(visitor).await?)));
+            };
+            (visitor.may_mirror)(&name)?;
+            // That permission is for the name: no bucket's policy has a say in it.
+            let name = BucketRef::by_name(&name);
+            if !ReaderRecord::is_name(&reader) {
+                return Err(S3Error::message(
+                    ErrorCode::InvalidArgument,
+                    "The name of the mirror's reader is invalid.",
+                ));
+            }
+            let caller = ReaderCaller { id: READER_OWNER.to_owned(), may_change_others: false };
+            let change = |change| self.change_reader(&name, &reader, &caller, change);
+            Ok(Served::Message(match question {
+                Question::Attach | Question::Head => {
+                    if question == Question::Attach {
+                        change(ReaderChange::AddMirror).await?;
+                    }
+                    let query = |bucket| GetSourceHead {
+                        bucket,
+                        reader: reader.clone(),
+                        kinds: settings::KINDS.to_vec(),
+                    };
+                    encode(&self.at_position(&name, query).await?.1)
                 }
-                let query = |bucket| GetSourceHead {
-                    bucket,
-                    reader: reader.clone(),
-                    kinds: settings::KINDS.to_vec(),
-                };
-                encode(&self.at_position(&name, query).await?.1)
-            }
-            Question::Advance(position) => {
-                change(ReaderChange::Advance(position)).await.map(|()| encode(&true))?
-            }
-            Question::Detach => change(ReaderChange::Remove).await.map(|()| encode(&true))?,
-            Question::Copy(at, cursor) => {
-                let query =
-                    |bucket| CopyForMirror { bucket, at: Some((reader.clone(), at)), cursor: cursor.clone() };
-                let (bucket, page) = self.at_position(&name, query).await?;
-                let versions = page.items.iter().filter_map(|item| match item {
-                    CopiedItem::Version(key, _, version) => Some((key, version)),
-                    _ => None,
-                });
-                let keys = self.data_keys(bucket, versions, visitor)?;
-                encode(&(page, keys))
-            }
-            Question::Present(cursor) => encode(
-                &self
-                    .at_position(&name, |bucket| CopyForMirror { bucket, at: None, cursor: cursor.clone() })
-                    .await?
-                    .1,
-            ),
-            Question::Changes(after) => {
-                let (bucket, page) = self.changes_for_mirror(&name, &reader, after).await?;
-                let added = page
-                    .changes
-                    .iter()
-                    .filter_map(|it| Some((&it.record.version()?.key, it.version.as_ref()?)));
-                let keys = self.data_keys(bucket, added, visitor)?;
-                encode(&(page, keys))
-            }
-            Question::Extent { key, sequence, manifest, number } => {
-                return self.serve_extent(&name, (&key, sequence), manifest, number).await;
-            }
-            Question::Standing(promoted_at) => encode(&self.standing(&name, &reader, promoted_at).await?),
-        }))
+                Question::Advance(position) => {
+                    change(ReaderChange::Advance(position)).await.map(|()| encode(&true))?
+                }
+                Question::Detach => change(ReaderChange::Remove).await.map(|()| encode(&true))?,
+                Question::Copy(at, cursor) => {
+                    let query = |bucket| CopyForMirror {
+                        bucket,
+                        at: Some((reader.clone(), at)),
+                        cursor: cursor.clone(),
+                    };
+                    let (bucket, page) = self.at_position(&name, query).await?;
+                    let versions = page.items.iter().filter_map(|item| match item {
+                        CopiedItem::Version(key, _, version) => Some((key, version)),
+                        _ => None,
+                    });
+                    let keys = self.data_keys(bucket, versions, visitor)?;
+                    encode(&(page, keys))
+                }
+                Question::Present(cursor) => encode(
+                    &self
+                        .at_position(&name, |bucket| CopyForMirror {
+                            bucket,
+                            at: None,
+                            cursor: cursor.clone(),
+                        })
+                        .await?
+                        .1,
+                ),
+                Question::Changes(after) => {
+                    let (bucket, page) = self.changes_for_mirror(&name, &reader, after).await?;
+                    let added = page
+                        .changes
+                        .iter()
+                        .filter_map(|it| Some((&it.record.version()?.key, it.version.as_ref()?)));
+                    let keys = self.data_keys(bucket, added, visitor)?;
+                    encode(&(page, keys))
+                }
+                Question::Extent { key, sequence, manifest, number } => {
+                    return self.serve_extent(&name, (&key, sequence), manifest, number).await;
+                }
+                Question::Standing(promoted_at) => encode(&self.standing(&name, &reader, promoted_at).await?),
+            }))
+        })
     }
 
     async fn standing(
