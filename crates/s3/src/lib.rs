@@ -70,7 +70,6 @@ pub mod events;
 pub mod foreign_settings;
 pub mod form;
 pub mod lifecycle;
-pub mod md5;
 pub mod notification;
 pub mod printable;
 pub mod replication;
@@ -81,3 +80,4 @@ pub mod website;
 pub mod xml;
 
 pub use error::{ErrorCode, S3Error};
+pub use esker_md5 as md5;

@@ -28,11 +28,12 @@ pub(crate) const BACKGROUND: [&str; 4] =
     ["compilation of tests, and clippy", "simulation", "tests of pure crates", "documentation"];
 
 /// The packages whose tests only compute.
-const PURE: [&str; 10] = [
+const PURE: [&str; 11] = [
     "esker-access",
     "esker-checker",
     "esker-durability",
     "esker-erasure",
+    "esker-md5",
     "esker-iam",
     "esker-index",
     "esker-s3",
@@ -375,6 +376,9 @@ fn end_to_end(
     let mut command = program.command();
     // Each part gets its tests by name, in place of the filters.
     let tests = part.share(selected(program, args)?);
+    if tests.is_empty() {
+        return Err(TaskError::Check(format!("{target} has no test for {}", part.name())));
+    }
     let options = args.iter().filter(|arg| arg.starts_with("--") && **arg != "--skip");
     command.args(options).arg("--exact").args(tests).env("ESKER_BIN", build.program("esker")?);
     command.envs(variables.iter().copied());

@@ -15,11 +15,12 @@ struct Arrows {
 const ARROWS: &[Arrows] = &[
     Arrows { package: "esker-types", normal: &[], dev: &[] },
     Arrows { package: "esker-env", normal: &["esker-types"], dev: &[] },
-    Arrows { package: "esker-s3", normal: &["esker-seal", "esker-types"], dev: &[] },
+    Arrows { package: "esker-s3", normal: &["esker-md5", "esker-seal", "esker-types"], dev: &[] },
     Arrows { package: "esker-access", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-iam", normal: &["esker-access", "esker-s3", "esker-types"], dev: &[] },
     Arrows { package: "esker-seal", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-erasure", normal: &["esker-types"], dev: &[] },
+    Arrows { package: "esker-md5", normal: &[], dev: &[] },
     Arrows { package: "esker-index", normal: &["esker-seal", "esker-types"], dev: &["esker-kv"] },
     Arrows { package: "esker-durability", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-kv", normal: &["esker-metric"], dev: &[] },

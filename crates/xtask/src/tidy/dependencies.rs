@@ -3,7 +3,7 @@
 use super::{Finding, Repo, dependencies_of, packages};
 
 /// Crates without async, clock, randomness, serialisation or transport.
-const PURE: [&str; 8] = [
+const PURE: [&str; 9] = [
     "esker-types",
     "esker-s3",
     "esker-access",
@@ -12,6 +12,7 @@ const PURE: [&str; 8] = [
     "esker-durability",
     "esker-seal",
     "esker-erasure",
+    "esker-md5",
 ];
 
 /// What some of them may use all the same: policies are JSON documents, and so are the rows of identities.

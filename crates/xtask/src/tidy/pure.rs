@@ -2,7 +2,7 @@
 
 use super::{Finding, Repo};
 
-const PURE: [&str; 7] = [
+const PURE: [&str; 8] = [
     "crates/types/src/",
     "crates/s3/src/",
     "crates/access/src/",
@@ -10,6 +10,7 @@ const PURE: [&str; 7] = [
     "crates/index/src/",
     "crates/durability/src/",
     "crates/erasure/src/",
+    "crates/md5/src/",
 ];
 
 /// Findings: `async fn`, `async` blocks and `.await` in a pure crate, comments apart.
