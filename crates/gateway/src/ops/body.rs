@@ -83,4 +83,8 @@ impl<S: Source> Source for Rechecked<'_, S> {
         }
         Ok(piece)
     }
+
+    fn remaining(&self) -> Option<u64> {
+        self.source.remaining()
+    }
 }

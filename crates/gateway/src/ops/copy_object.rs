@@ -9,7 +9,7 @@
 
 use super::attach::attachments;
 use super::encryption::{Opened, Shown};
-use super::{OpContext, copy_source};
+use super::{OpContext, Recheck, Rechecked, copy_source};
 use crate::reply::{COPY_SOURCE_VERSION_ID, Reply, ReplyExt as _, xml};
 use esker_index::command::{self, CommandBody, CopyCondition, Target};
 use esker_index::outcome::{Refusal, Written};
@@ -38,7 +38,11 @@ const SOURCE_LOOKS_MAX: usize = 3;
 const SELF_COPY: &str = "This copy request is illegal because it is trying to copy an object to itself without \
     changing the object's metadata, storage class, website redirect location or encryption attributes.";
 
-pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Reply, S3Error> {
+pub(super) async fn run(
+    cx: OpContext<'_>,
+    mut input: CopyObject,
+    recheck: &dyn Recheck,
+) -> Result<Reply, S3Error> {
     // versioning.md, "Copy": the bucket's default counts as if the request had named it, but never replaces a client's key.
     if input.is_plain_self_copy
         && (input.source_key.is_some() || cx.allowed.bucket()?.encryption.default.is_none())
@@ -49,16 +53,16 @@ pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Repl
     input.source = copy_source::literal(cx, input.source).await?;
     input.tags = copy_source::allowed_tags(cx, &input).await?;
     let (written, encryption) = match checksum_wanted(cx, &input).await? {
-        Some(algorithm) => stream(cx, &input, Some(algorithm), PUT_BYTES_MAX).await?,
+        Some(algorithm) => stream(cx, &input, Some(algorithm), PUT_BYTES_MAX, recheck).await?,
         None => {
             let shared = if input.website_redirect.is_some() && input.metadata == MetadataDirective::Copy {
-                Box::pin(share_redirected(cx, &input, pinned)).await?
+                Box::pin(share_redirected(cx, &input, pinned, recheck)).await?
             } else {
-                share(cx, &input, pinned).await?
+                share(cx, &input, pinned, recheck).await?
             };
             match shared {
                 Some(shared) => shared,
-                None => stream(cx, &input, None, PUT_BYTES_MAX).await?,
+                None => stream(cx, &input, None, PUT_BYTES_MAX, recheck).await?,
             }
         }
     };
@@ -109,6 +113,7 @@ async fn share(
     cx: OpContext<'_>,
     input: &CopyObject,
     pinned: Option<Sequence>,
+    recheck: &dyn Recheck,
 ) -> Result<Option<(Written, Shown)>, S3Error> {
     // Most sources can be shared as they are, which applying the command confirms.
     let route = cx.route()?;
@@ -127,7 +132,7 @@ async fn share(
     }
     let routes = Routes { source: cx.allowed.source()?.route(), target: route };
     if routes.source.group != routes.target.group {
-        return Box::pin(transfer(cx, input)).await;
+        return Box::pin(transfer(cx, input, recheck)).await;
     }
     let mut looks = 0;
     loop {
@@ -147,7 +152,7 @@ async fn share(
             }
             // Only a read can tell whether the data has come back. A shared copy would have had no limit on its size.
             Err(ProposeError::Refused(Refusal::SourceDataLost)) => {
-                return Box::pin(stream(cx, input, None, u64::MAX)).await.map(Some);
+                return Box::pin(stream(cx, input, None, u64::MAX, recheck)).await.map(Some);
             }
             Err(ProposeError::Refused(refusal @ (Refusal::NoSuchKey | Refusal::NoSuchVersion))) => {
                 let error = s3_error(ProposeError::Refused(refusal));
@@ -173,13 +178,14 @@ async fn share_redirected(
     cx: OpContext<'_>,
     input: &CopyObject,
     pinned: Option<Sequence>,
+    recheck: &dyn Recheck,
 ) -> Result<Option<(Written, Shown)>, S3Error> {
     for _ in 0..SOURCE_LOOKS_MAX {
         let source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Record).await?;
         let mut exact = input.clone();
         exact.metadata = MetadataDirective::Replace(headers(input, &source.record));
         exact.source_conditions.if_match = Some(ETagCondition::Tags(vec![source.record.etag.clone()]));
-        match share(cx, &exact, pinned).await {
+        match share(cx, &exact, pinned, recheck).await {
             Err(error) if error.code == ErrorCode::PreconditionFailed => {}
             result => return result,
         }
@@ -306,7 +312,11 @@ async fn attachments_of(
 }
 
 /// Makes in another group the copy that sharing would make; `None` where that would not be possible either.
-async fn transfer(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Written, Shown)>, S3Error> {
+async fn transfer(
+    cx: OpContext<'_>,
+    input: &CopyObject,
+    recheck: &dyn Recheck,
+) -> Result<Option<(Written, Shown)>, S3Error> {
     let mut source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Manifest).await?;
     let route = cx.route()?;
     let key = cx.core.object_key(&source, input.source_key.as_ref())?;
@@ -332,7 +342,9 @@ async fn transfer(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Writt
         encryption: encryption.as_ref(),
     };
     let guard = |put| cx.allowed.guarded(put);
-    let written = cx.core.transfer((&input.source.bucket, &mut source), key.as_ref(), new, guard).await?;
+    let rechecked = |reader| Rechecked::new(reader, recheck);
+    let written =
+        cx.core.transfer((&input.source.bucket, &mut source), key.as_ref(), rechecked, new, guard).await?;
     let shown = cx.shown_new(&input.encryption, encryption.as_ref());
     Ok(Some((Written { source_id: source.shown_version, ..written }, shown)))
 }
@@ -343,6 +355,7 @@ async fn stream(
     input: &CopyObject,
     algorithm: Option<ChecksumAlgorithm>,
     bytes_max: u64,
+    recheck: &dyn Recheck,
 ) -> Result<(Written, Shown), S3Error> {
     let mut source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Manifest).await?;
     let bucket = cx.bucket()?;
@@ -361,7 +374,8 @@ async fn stream(
     let kept = source.record.checksum.as_ref().map(|checksum| checksum.value.algorithm());
     let algorithm = algorithm.or(kept).unwrap_or(DEFAULT_CHECKSUM);
     let range = ByteRange::whole(source.record.size);
-    let mut body = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
+    let mut body =
+        copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm, recheck).await?;
     let (headers, attachments) =
         (headers(input, &source.record), attachments_of(cx, input, route, &source).await?);
     let new = NewVersion {

@@ -1,6 +1,6 @@
 //! The source of CopyObject and UploadPartCopy.
 
-use super::OpContext;
+use super::{OpContext, Recheck, Rechecked};
 use esker_index::query::Detail;
 use esker_objects::data::{CopyDigests, Pipeline, VersionReader};
 use esker_objects::find_version::{Found, FoundObject, Wanted};
@@ -86,16 +86,17 @@ pub(super) async fn failed_condition(
 
 /// The bytes of a found version, to be stored again; `None` means no bytes. If its data was deleted meanwhile
 /// the client may try again: the copy has changed nothing.
-pub(super) async fn read(
+pub(super) async fn read<'a>(
     cx: OpContext<'_>,
     object: &mut FoundObject,
     key: Option<&CustomerKey>,
     range: Option<ByteRange>,
     algorithm: ChecksumAlgorithm,
-) -> Result<Pipeline<Option<VersionReader>, CopyDigests>, S3Error> {
+    recheck: &'a dyn Recheck,
+) -> Result<Pipeline<Rechecked<'a, Option<VersionReader>>, CopyDigests>, S3Error> {
     let key = cx.core.object_key(object, key)?;
     let reader = cx.core.read(object, key.as_ref(), range).await?;
-    Ok(cx.core.pipeline(reader, CopyDigests::new(algorithm)))
+    Ok(cx.core.pipeline(Rechecked::new(reader, recheck), CopyDigests::new(algorithm)))
 }
 
 /// Looks in the source's view, if it has one.

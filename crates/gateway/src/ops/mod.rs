@@ -149,6 +149,7 @@ pub(crate) async fn run(
     body: OpBody<'_>,
     sent_to: SentTo<'_>,
     admission: Admission<'_>,
+    recheck: &dyn Recheck,
 ) -> Result<Reply, S3Error> {
     let document = match body {
         OpBody::Document(document) => document,
@@ -189,7 +190,7 @@ pub(crate) async fn run(
         Operation::PutObject(_) | Operation::UploadPart(_) | Operation::PostObject(_) => {
             Err(ErrorCode::InternalError.into())
         }
-        Operation::CopyObject(input) => Box::pin(copy_object::run(cx, input)).await,
+        Operation::CopyObject(input) => Box::pin(copy_object::run(cx, input, recheck)).await,
         Operation::DeleteObject(input) => delete_object::run(cx, &input).await,
         Operation::ListObjectAnnotations(input) => object_annotations::list(cx, &input).await,
         Operation::GetObjectTagging(input) => object_tagging::get(cx, &input).await,
@@ -200,7 +201,7 @@ pub(crate) async fn run(
         Operation::GetObjectAcl(input) => configuration::get_object_acl(cx, &input).await,
         Operation::PutObjectAcl(input) => Box::pin(configuration::put_object_acl(cx, input, &document)).await,
         Operation::CreateMultipartUpload(input) => multipart::create(cx, &input).await,
-        Operation::UploadPartCopy(input) => Box::pin(multipart::upload_part_copy(cx, &input)).await,
+        Operation::UploadPartCopy(input) => Box::pin(multipart::upload_part_copy(cx, &input, recheck)).await,
         Operation::CompleteMultipartUpload(input) => {
             Box::pin(multipart::complete(cx, &input, document, sent_to)).await
         }

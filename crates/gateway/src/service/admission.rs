@@ -211,7 +211,7 @@ impl S3Service {
         let sent_to = SentTo { scheme: arrival.scheme, host: head.host, path: head.path };
         let admission = Admission { authenticator: &self.authenticator, arrival };
         let run = match ops::refuse_replica(cx, head.headers) {
-            Ok(()) => ops::run(cx, request.operation, given, sent_to, admission).await,
+            Ok(()) => ops::run(cx, request.operation, given, sent_to, admission, &first).await,
             Err(error) => {
                 drop(given);
                 Err(error)

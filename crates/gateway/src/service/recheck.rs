@@ -1,4 +1,4 @@
-//! Decides a request again when its body has arrived.
+//! Decides a request again when its body has arrived, or a copy has read its source.
 //!
 //! The client chooses how long that takes. Meanwhile its key may be revoked, a policy changed or the bucket replaced. The second
 //! decision is made by the code that made the first, so the two can't differ in what they check.
@@ -11,9 +11,11 @@ use crate::ops::{self, Document, OpContext, Recheck};
 use crate::request_body::RequestBody;
 use esker_access::{Principal, Removal};
 use esker_objects::authorize::{Allowed, Knowledge};
+use esker_objects::route::no_such_bucket;
 use esker_s3::body::{BodyKind, BodyPlan};
 use esker_s3::form::Form;
 use esker_s3::request::Operation;
+use esker_s3::request::operation::{CopyObject, PutObject};
 use esker_s3::{ErrorCode, S3Error};
 use futures::future::BoxFuture;
 use std::time::Duration;
@@ -55,7 +57,7 @@ pub(super) struct FirstDecision<'a, 'b> {
 }
 
 impl<'a> FirstDecision<'a, '_> {
-    /// Decides by the present keys and policies, for the same incarnation of the bucket.
+    /// Decides by the present keys and policies, for the same incarnations of its buckets.
     async fn repeat(&self, session_grace_millis: u32) -> Result<Understood<'a>, S3Error> {
         let FirstDecision { service, form, allowed, basis, .. } = *self;
         if !matches!(allowed.principal(), Principal::Root(_) | Principal::Anonymous) {
@@ -73,15 +75,22 @@ impl<'a> FirstDecision<'a, '_> {
         if let Ok(bucket) = allowed.bucket() {
             second.allowed = second.allowed.for_incarnation(bucket.id)?;
         }
+        if let Ok(source) = allowed.source()
+            && second.allowed.source()?.id != source.id
+        {
+            return Err(no_such_bucket(&source.name));
+        }
         Ok(second)
     }
 
-    /// An upload is committed on the terms of its first decision, so the second must grant no less.
+    /// An upload or a copy is committed on the terms of its first decision, so the second must grant no less.
     async fn confirm_upload(&self) -> Result<(), S3Error> {
         let Understood { allowed, request, .. } = self.repeat(UPLOAD_SESSION_GRACE_MILLIS).await?;
-        if let Operation::PutObject(put) = &request.operation {
+        if let Operation::PutObject(PutObject { acl, .. }) | Operation::CopyObject(CopyObject { acl, .. }) =
+            &request.operation
+        {
             let cx = OpContext { core: &self.service.core, allowed: &allowed, at: None };
-            ops::acl_of_upload(cx, put.acl.as_ref())?;
+            ops::acl_of_upload(cx, acl.as_ref())?;
         }
         if (self.allowed.removal(), allowed.removal()) == (Removal::Allowed, Removal::Refused) {
             let message =

@@ -1,7 +1,7 @@
 //! Copies an object to another Raft group, where it can't share its source's data (scale 24).
 
 use super::KnownDigests;
-use crate::data::DataKey;
+use crate::data::{DataKey, Source, VersionReader};
 use crate::find_version::FoundObject;
 use crate::handle::Objects;
 use crate::write::NewVersion;
@@ -12,14 +12,16 @@ use esker_types::{BucketName, ByteRange};
 
 impl Objects {
     /// Stores the bytes of `source` again, as one body of any size. The new version has its ETag, checksum and parts, as a
-    /// shared copy would. `source` was found in `from` with its manifest, and `key` opens it.
+    /// shared copy would. `source` was found in `from` with its manifest, and `key` opens it. The bytes pass through `wrap`, which
+    /// can fail the copy before its commit.
     ///
     /// # Errors
     /// Those of [`Objects::read`] and [`Objects::put`]; `InternalError` if the bytes don't match the source's digests.
-    pub async fn transfer(
+    pub async fn transfer<S: Source>(
         &self,
         (from, source): (&BucketName, &mut FoundObject),
         key: Option<&DataKey>,
+        wrap: impl FnOnce(Option<VersionReader>) -> S,
         new: NewVersion<'_>,
         guard: impl Fn(CommandBody) -> CommandBody,
     ) -> Result<Written, S3Error> {
@@ -28,7 +30,7 @@ impl Objects {
         let mut digests = KnownDigests::of(from, source, source.sequence);
         // The source may be a copy of an imported object, whose ETag only looks like an MD5 (import 9).
         digests.etag.take_if(|_| digests.checksum.is_some() || source.record.etag.is_opaque());
-        let mut body = self.pipeline(reader, digests);
+        let mut body = self.pipeline(wrap(reader), digests);
         self.put_like(new, &mut body, Some((&source.record, &parts)), guard).await
     }
 }

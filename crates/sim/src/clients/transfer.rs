@@ -37,8 +37,10 @@ impl Session {
             attachments: &options.attachments(),
             encryption: encryption.as_ref(),
         };
-        let written =
-            self.objects.transfer((&from.bucket, &mut source), data_key.as_ref(), new, identity).await?;
+        let written = self
+            .objects
+            .transfer((&from.bucket, &mut source), data_key.as_ref(), identity, new, identity)
+            .await?;
         match self.find(key, None).await? {
             // An earlier copy without a reply may have been applied since.
             Some(copy) if copy.sequence > written.sequence => {}

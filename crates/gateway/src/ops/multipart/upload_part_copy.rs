@@ -3,7 +3,7 @@
 //! A part has an MD5 and a checksum of its own, which a range of another object does not have: the range is
 //! read, at one resolved version, and stored as new data.
 
-use super::super::{OpContext, copy_source};
+use super::super::{OpContext, Recheck, copy_source};
 use crate::reply::{COPY_SOURCE_VERSION_ID, Reply, ReplyExt as _, xml};
 use esker_index::query::Detail;
 use esker_objects::upload::{NewPart, Upload};
@@ -16,7 +16,11 @@ use esker_seal::Place;
 use esker_types::ByteRange;
 use esker_types::limits::PUT_BYTES_MAX;
 
-pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UploadPartCopy) -> Result<Reply, S3Error> {
+pub(in crate::ops) async fn run(
+    cx: OpContext<'_>,
+    input: &UploadPartCopy,
+    recheck: &dyn Recheck,
+) -> Result<Reply, S3Error> {
     let UploadPartCopy { key, upload, part_number, customer_key, .. } = input;
     let bucket = cx.bucket()?;
     let (mut source, mut source_conditions) = (input.source.clone(), input.source_conditions.clone());
@@ -42,7 +46,8 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UploadPartCopy) -> Re
         ));
     }
     let algorithm = record.checksum.map_or(DEFAULT_CHECKSUM, |checksum| checksum.algorithm);
-    let mut body = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
+    let mut body =
+        copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm, recheck).await?;
     let part = NewPart { upload, route, number: *part_number, algorithm, key: data_key.as_ref() };
     let (Content { etag, checksum, .. }, last_modified) = cx.core.put_part(part, &mut body).await?;
     let checksum = record.checksum.and(checksum);

@@ -1,5 +1,6 @@
 //! What changes between a request's head and the end of its body counts for the request.
 
+mod copies;
 mod table;
 
 use crate::bytes;
@@ -104,10 +105,7 @@ impl Scene {
                 }
             }
         }
-        // This waits for the cleanup of a deleted bucket.
-        other.objects.tasks.close();
-        other.shutdown.cancel();
-        other.objects.tasks.wait().await;
+        stop(other).await;
     }
 
     async fn replace_bucket(&self, other: &World, owner: &Keys) {
@@ -122,6 +120,13 @@ impl Scene {
         self.world.clock.advance(Duration::from_secs(3600));
         self.world.objects.identities.look_now().await;
     }
+}
+
+/// Stops a gateway once it has cleaned up behind the buckets that it deleted.
+async fn stop(world: &World) {
+    world.objects.tasks.close();
+    world.shutdown.cancel();
+    world.objects.tasks.wait().await;
 }
 
 fn keys_in(reply: &Reply) -> Keys {

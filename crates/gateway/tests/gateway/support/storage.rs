@@ -11,7 +11,7 @@ use futures::StreamExt as _;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Barrier, Semaphore, watch};
 
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -30,6 +30,7 @@ pub struct FakeStorage {
     refusing: Mutex<Option<StorageError>>,
     /// What becomes of the next reads.
     read_errors: Mutex<VecDeque<StorageError>>,
+    held_read: Mutex<Option<Arc<Barrier>>>,
     /// The nodes that the next puts find late.
     late: Mutex<VecDeque<Vec<NodeId>>>,
 }
@@ -56,6 +57,7 @@ impl FakeStorage {
             rotten: Mutex::default(),
             refusing: Mutex::default(),
             read_errors: Mutex::default(),
+            held_read: Mutex::default(),
             late: Mutex::default(),
         })
     }
@@ -72,6 +74,11 @@ impl FakeStorage {
     /// The next reads fail, one after the other.
     pub fn fail_reads(&self, errors: impl IntoIterator<Item = StorageError>) {
         self.read_errors.lock().unwrap().extend(errors);
+    }
+
+    /// The next read waits at this barrier twice: to tell that it has begun, and to go on.
+    pub fn hold_next_read(&self) -> Arc<Barrier> {
+        Arc::clone(self.held_read.lock().unwrap().insert(Arc::new(Barrier::new(2))))
     }
 
     /// Whether and why puts fail.
@@ -151,6 +158,11 @@ impl BlobStore for FakeStorage {
 
     async fn get(&self, info: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
         let BlobInfo { blob, length } = info;
+        let held = self.held_read.lock().unwrap().take();
+        if let Some(barrier) = held {
+            barrier.wait().await;
+            barrier.wait().await;
+        }
         if let Some(error) = self.read_errors.lock().unwrap().pop_front() {
             return Err(error);
         }
