@@ -1,5 +1,6 @@
 //! What changes between a request's head and the end of its body counts for the request.
 
+mod calls;
 mod copies;
 mod table;
 
