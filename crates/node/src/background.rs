@@ -65,7 +65,7 @@ impl BackgroundWork {
         let (proposer, views) = (access.proposer(world), access.views.clone());
         let replicas = access.replicas.clone();
         let components = BackgroundComponents {
-            proposer: proposer.clone(),
+            proposer: world.hooks.background_proposer(proposer.clone(), blobs.clone()),
             views: views.clone(),
             nodes: nodes.clone(),
             damage,
@@ -74,9 +74,11 @@ impl BackgroundWork {
                 replicas.as_ref().is_some_and(|replicas| replicas.votes(GroupId::DIRECTORY))
             }),
         };
-        let background = Background::start(components, background_settings(settings), &stop);
+        let mut chosen = background_settings(settings);
+        world.hooks.tune_background(&mut chosen);
+        let background = Background::start(components, chosen, &stop);
         let components = JobComponents {
-            proposer,
+            proposer: world.hooks.job_proposer(proposer),
             pacer: access.pacer(),
             blobs,
             views,
@@ -84,7 +86,9 @@ impl BackgroundWork {
             liveness: background.liveness(),
             members: Arc::new(access.members()),
         };
-        let jobs = Jobs::start(&components, job_settings(settings, settled, peers), &stop);
+        let mut chosen = job_settings(settings, settled, peers);
+        world.hooks.tune_jobs(&mut chosen);
+        let jobs = Jobs::start(&components, chosen, &stop);
         BackgroundWork { background: Arc::new(background), jobs, maintenance, stop }
     }
 

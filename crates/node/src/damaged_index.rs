@@ -217,7 +217,7 @@ pub(crate) async fn helpers(
 pub(crate) async fn forget(state: IndexState, dir: &DataDir) -> Result<(), StartError> {
     if state == IndexState::Begun {
         let path = dir.kv();
-        tokio::task::spawn_blocking(move || esker_kv::remove_aside(&path)).await??;
+        esker_env::spawn_blocking(move || esker_kv::remove_aside(&path)).await??;
         tracing::info!("the index is whole again");
     }
     Ok(())

@@ -15,7 +15,7 @@ use esker_kv::Engine;
 use esker_metadata::{HistoryError, Remedy, StartError as MetadataError};
 use esker_storage::{DataDir, DataDirError};
 use esker_types::GroupId;
-use esker_wal::{Wal, WalOptions};
+use esker_wal::Wal;
 use std::path::{Path, PathBuf};
 
 fn aside(dir: &DataDir) -> PathBuf {
@@ -47,12 +47,13 @@ pub(crate) fn open(
     disk: &dyn Disk,
     dir: &DataDir,
     engine: &dyn Engine,
+    segment_bytes: u64,
     open: impl Fn() -> Result<Wal, StartError>,
 ) -> Result<Wal, StartError> {
     let in_log = |what: &dyn std::fmt::Display| format!("{}: {what}", dir.wal().display());
     let damage = if is_lost(disk, dir)? {
         in_log(&"an earlier start began to replace it")
-    } else if let Some(file) = short_file(disk, dir).map_err(DataDirError::Disk)? {
+    } else if let Some(file) = short_file(disk, dir, segment_bytes).map_err(DataDirError::Disk)? {
         format!("{} is truncated", file.display())
     } else {
         match open() {
@@ -104,8 +105,7 @@ fn files(disk: &dyn Disk, dir: &DataDir) -> DiskResult<Vec<PathBuf>> {
 
 /// A file has its full length before it gets its name. The log itself takes a shorter one for one of other options, and what
 /// was cut off for a torn tail.
-fn short_file(disk: &dyn Disk, dir: &DataDir) -> DiskResult<Option<PathBuf>> {
-    let full_bytes = WalOptions::new([0; 32]).segment_bytes;
+fn short_file(disk: &dyn Disk, dir: &DataDir, full_bytes: u64) -> DiskResult<Option<PathBuf>> {
     for path in files(disk, dir)? {
         if disk.metadata(&path)?.is_some_and(|file| file.len < full_bytes) {
             return Ok(Some(path));

@@ -31,7 +31,7 @@ pub(crate) async fn report_failure(
     let why = failure.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
     if replicas.has_diverged() {
         let write = move || write_atomically(&*disk, &dir.join(MARK), b"", Permissions::Default);
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
+        if let Ok(Err(error)) = esker_env::spawn_blocking(write).await {
             tracing::error!(%error, "can't mark the directory: disable automatic restarts of this node");
         }
     }

@@ -306,7 +306,7 @@ impl KeyKeeper {
 
     async fn kept(&self) -> Result<Option<[u8; BYTES]>, KeyError> {
         let (disk, path) = (self.disk.clone(), self.path());
-        let read = tokio::task::spawn_blocking(move || {
+        let read = esker_env::spawn_blocking(move || {
             let Some(bytes) = read_file(&*disk, &path, 4096)? else { return Ok(None) };
             // A file of another length is corrupt, and as good as none.
             Ok(bytes.try_into().ok())
@@ -316,9 +316,8 @@ impl KeyKeeper {
 
     async fn keep(&self, key: [u8; BYTES]) -> Result<(), KeyError> {
         let (disk, path) = (self.disk.clone(), self.path());
-        let write = tokio::task::spawn_blocking(move || {
-            write_atomically(&*disk, &path, &key, Permissions::OwnerOnly)
-        });
+        let write =
+            esker_env::spawn_blocking(move || write_atomically(&*disk, &path, &key, Permissions::OwnerOnly));
         Ok(write.await.map_err(|_| KeyError::Busy)??)
     }
 }

@@ -17,6 +17,7 @@ pub mod disks;
 mod diverged;
 pub mod first_code;
 pub mod forming;
+pub mod hooks;
 pub mod identity_key;
 mod index_scrub;
 pub mod key_ring;

@@ -9,8 +9,8 @@ use crate::pending_services::LateStorage;
 use crate::start_error::StartError;
 use esker_cluster::{ViewError, ViewHandle};
 use esker_env::Disk;
-use esker_rpc::Storage as _;
-use esker_storage::{DataDir, DataDirError, NodeStore, lost_fences};
+use esker_rpc::Storage;
+use esker_storage::{DataDir, DataDirError, lost_fences};
 use esker_types::Fence;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const FAILED_PAUSE: Duration = Duration::from_secs(10);
 
 /// Offers the storage role to other nodes: at once, or when its fences are derived.
 pub(crate) fn offer(
-    storage: Arc<NodeStore>,
+    storage: Arc<dyn Storage>,
     offered: Arc<LateStorage>,
     disk: Arc<dyn Disk>,
     dir: Arc<DataDir>,
@@ -32,13 +32,13 @@ pub(crate) fn offer(
     }
     let views = access.views.clone();
     access.go_on(async move {
-        if derive(&storage, &views).await.is_err() {
+        if derive(&*storage, &views).await.is_err() {
             // The node is stopping; the next start derives them.
             return;
         }
         offered.open(storage);
         if let Ok(Err(error)) =
-            tokio::task::spawn_blocking(move || lost_fences::mark_derived(&*disk, &dir)).await
+            esker_env::spawn_blocking(move || lost_fences::mark_derived(&*disk, &dir)).await
         {
             tracing::warn!(%error, "the fences will be derived again at the next start");
         }
@@ -46,7 +46,7 @@ pub(crate) fn offer(
     Ok(())
 }
 
-async fn derive(storage: &NodeStore, views: &ViewHandle) -> Result<(), ViewError> {
+async fn derive(storage: &dyn Storage, views: &ViewHandle) -> Result<(), ViewError> {
     loop {
         // A refresh waits by itself, and the watcher logs why it fails.
         let view = match views.refresh().await {

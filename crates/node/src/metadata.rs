@@ -60,6 +60,7 @@ pub(crate) async fn start(
     }
     let space = world.disk.space(dir.path()).map_err(DataDirError::Disk)?;
     chosen.disk_reserve_bytes = settings.free_space().bytes(space);
+    world.hooks.tune_metadata(&mut chosen);
     let peers = incoming.map(|incoming| RaftPlane { network, incoming });
     let components =
         esker_metadata::Components { wal: Arc::new(wal), engine, clock: world.clock.clone(), peers };
@@ -97,7 +98,7 @@ pub(crate) async fn remember_begin(handle: MetadataHandle, dir: Arc<DataDir>, di
     if handle.wait_for(GroupId::DIRECTORY, takes_part).await.is_err() {
         return;
     }
-    let marked = tokio::task::spawn_blocking(move || dir.mark_formed(&*disk)).await;
+    let marked = esker_env::spawn_blocking(move || dir.mark_formed(&*disk)).await;
     if let Ok(Err(error)) = marked {
         tracing::warn!(%error, "can't write down that this node's log has begun");
     }

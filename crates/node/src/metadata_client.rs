@@ -30,7 +30,8 @@ pub struct MetadataClient {
     pub(crate) replicas: Option<MetadataHandle>,
     /// The cluster's time, as near as it is known here.
     pub clock: Arc<dyn Clock>,
-    pub(crate) views: ViewHandle,
+    /// The topology.
+    pub views: ViewHandle,
     /// What goes on as long as the node does.
     tasks: Vec<JoinHandle<()>>,
     stop: CancellationToken,
@@ -78,10 +79,10 @@ impl MetadataClient {
     }
 
     fn here(unjoined_node: &UnjoinedNode, replicas: MetadataHandle, world: &World) -> MetadataClient {
-        let (metadata, clock) = (Arc::new(replicas.clone()), replicas.group_clock());
+        let (metadata, clock) = (world.hooks.own_metadata(&replicas), replicas.group_clock());
         // Nodes without replicas may ask this one from now on.
         unjoined_node.clock.open(clock.clone());
-        unjoined_node.metadata.open(Arc::new(replicas.local()));
+        unjoined_node.metadata.open(world.hooks.served_metadata(Arc::new(replicas.local())));
         let mut access = MetadataClient::over(metadata, clock);
         let (dir, disk) = (unjoined_node.dir.clone(), world.disk.clone());
         access.go_on(metadata::remember_begin(replicas.clone(), dir, disk));

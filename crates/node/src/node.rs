@@ -97,12 +97,17 @@ impl Node {
             let (settings, world, dir) = (settings.clone(), world.clone(), unjoined_node.dir.clone());
             let (words, others) = (words.clone(), others.clone());
             let open = move || open_stores::roles(&settings, &words, &world, &dir, &others);
-            tokio::task::spawn_blocking(open).await??
+            esker_env::spawn_blocking(open).await??
         };
         let Opened { engine, index, wal, storage } = opened;
         let scrub =
             |engine| IndexScrub::start(engine, settings.maintenance_bytes_per_second, !others.is_empty());
-        let scrub = engine.clone().map(scrub).transpose().map_err(StartError::Runtime)?;
+        let scrub = engine
+            .clone()
+            .filter(|_| world.engine.is_none())
+            .map(scrub)
+            .transpose()
+            .map_err(StartError::Runtime)?;
         let peers = Others(unjoined_node.network.clone());
         let known_nodes = damaged_index::helpers(index, &peers, &others, settled.cluster).await;
         let incoming = unjoined_node.services.as_mut().and_then(|services| services.raft.take());
@@ -122,7 +127,8 @@ impl Node {
             access.go_on(crate::diverged::report_failure(replicas, world.disk.clone(), dir, report));
             reported
         });
-        if let Some(storage) = &storage {
+        let served = storage.clone().map(|storage| world.hooks.storage(storage));
+        if let Some(storage) = &served {
             let (offered, dir) = (unjoined_node.storage.clone(), unjoined_node.dir.clone());
             crate::lost_fences::offer(storage.clone(), offered, world.disk.clone(), dir, &mut access)?;
         }
@@ -177,12 +183,8 @@ impl Node {
             is_alone: settings.cluster.endpoint.is_none(),
         };
         let worker = unjoined_node.storage.worker.clone();
-        let own = storage.clone().map(|storage| OwnStorage {
-            node,
-            storage: storage.clone(),
-            losses: storage,
-            worker,
-        });
+        let own =
+            served.zip(storage.clone()).map(|(storage, losses)| OwnStorage { node, storage, losses, worker });
         let nodes = Arc::new(StorageNodes::new(own, unjoined_node.dial.clone(), HealthOptions::default()));
         let (sink, damage) = DamageSink::channel(DAMAGE_ROOM);
         let options = StoreOptions::default();
@@ -378,7 +380,7 @@ impl Node {
             storage.close().await?;
         }
         if let Some(engine) = engine {
-            tokio::task::spawn_blocking(move || engine.sync()).await??;
+            esker_env::spawn_blocking(move || engine.sync()).await??;
         }
         tracing::info!("stopped");
         Ok(())

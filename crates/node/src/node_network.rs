@@ -53,20 +53,21 @@ pub struct Credentials {
 }
 
 impl Credentials {
+    /// For connections that never leave the process.
+    pub(crate) fn without_tls(secret: ClusterSecret) -> Credentials {
+        Credentials { secret, claims: Arc::default(), tls: None }
+    }
+
     /// With an endpoint, it takes a twentieth of a second of a processor.
     pub async fn derive(endpoint: Option<&Endpoint>, world: &World) -> Result<Credentials, StartError> {
         let Some(endpoint) = endpoint.cloned() else {
             // It never leaves the process.
             let mut bytes = [0; 32];
             world.random.fill(&mut bytes);
-            return Ok(Credentials {
-                secret: ClusterSecret::new(bytes).expect(CHECKED),
-                claims: Arc::default(),
-                tls: None,
-            });
+            return Ok(Credentials::without_tls(ClusterSecret::new(bytes).expect(CHECKED)));
         };
         let World { disk, clock, .. } = world.clone();
-        let derived = tokio::task::spawn_blocking(move || {
+        let derived = esker_env::spawn_blocking(move || {
             let pki = endpoint.pki.as_ref().map(|files| Pki::open(files, disk, clock));
             let pki = pki.transpose().map_err(StartError::ClusterCertificate)?;
             if let Some(pki) = &pki {

@@ -2,6 +2,7 @@
 
 use crate::damaged_index::{self, IndexState};
 use crate::damaged_log::{self, has_files};
+use crate::hooks::{Hooks, NoHooks};
 use crate::settings::{Settings, WithoutData};
 use crate::start_error::StartError;
 use crate::unfinished::{is_half_recovered, is_half_restored};
@@ -32,6 +33,10 @@ pub struct World {
     pub clock: Arc<dyn Clock>,
     /// The source of ids and keys.
     pub random: Arc<dyn Random>,
+    /// None: the index is in the data directory. Another engine is neither scrubbed nor rebuilt.
+    pub engine: Option<Arc<dyn Engine>>,
+    /// Changes nothing outside of the simulator.
+    pub hooks: Arc<dyn Hooks>,
     /// One pool for the process, however many nodes it has.
     pub erasure_memory: ErasureMemory,
     /// How many requests the gateway of this process has received.
@@ -47,6 +52,8 @@ impl World {
             disk: Arc::new(OsDisk),
             clock: crate::clock::clock(),
             random: Arc::new(OsRandom),
+            engine: None,
+            hooks: Arc::new(NoHooks),
             erasure_memory: ErasureMemory::default(),
             client_requests: Arc::default(),
             metric_history: Arc::new(|| "[]".to_owned()),
@@ -148,16 +155,19 @@ pub fn roles(
         return Ok(Opened { engine: None, index: IndexState::Whole, wal: None, storage: None });
     }
     log_margins(settings, &**disk);
-    let (engine, index) = damaged_index::open(settings, dir, others)?;
+    let (engine, index) = match &world.engine {
+        Some(engine) => (engine.clone(), IndexState::Whole),
+        None => damaged_index::open(settings, dir, others)?,
+    };
     let mut words = words.clone();
     if index == IndexState::Begun {
         words.index = IndexStart::Rebuild;
     }
     let open = || log(world, dir, &*engine);
     let wal = match metadata {
-        true if damaged_log::is_replaceable(others, Remedy::by_rows(&*engine, dir.node())) => {
-            Some(damaged_log::open(&**disk, dir, &*engine, open)?)
-        }
+        true if damaged_log::is_replaceable(others, Remedy::by_rows(&*engine, dir.node())) => Some(
+            damaged_log::open(&**disk, dir, &*engine, tuned_log_options(world, dir).segment_bytes, open)?,
+        ),
         true => Some(open()?),
         false => None,
     };
@@ -196,13 +206,19 @@ fn log_margins(settings: &Settings, disk: &dyn Disk) {
 fn remedy_by_rows(settings: &Settings, world: &World, dir: &DataDir) -> Remedy {
     let has_rows = world.disk.metadata(&dir.kv()).is_ok_and(|found| found.is_some());
     let open = || esker_kv::open(settings.engine, &dir.kv(), &esker_kv::Options::default()).ok();
-    let engine = if has_rows { open() } else { None };
+    let engine = if has_rows { open() } else { world.engine.clone() };
     engine.map_or(Remedy::Unknown, |engine| Remedy::by_rows(&*engine, dir.node()))
 }
 
 /// Opens or creates a log of this node.
 pub fn open_log(world: &World, dir: &DataDir, path: &Path) -> Result<(Wal, esker_wal::Recovery), WalError> {
-    Wal::open(&world.disk, &world.random, path, &log_options(dir))
+    Wal::open(&world.disk, &world.random, path, &tuned_log_options(world, dir))
+}
+
+fn tuned_log_options(world: &World, dir: &DataDir) -> WalOptions {
+    let mut options = log_options(dir);
+    world.hooks.tune_log(&mut options);
+    options
 }
 
 /// Ties a log to the cluster and node of its directory.
@@ -243,13 +259,14 @@ pub fn opening(
         random: world.random.clone(),
         clock: world.clock.clone(),
     };
-    let options = StorageOptions {
+    let mut options = StorageOptions {
         free_space: settings.free_space(),
         maintenance_bytes_per_second: settings.maintenance_bytes_per_second,
         rescue_bytes_per_second: settings.cluster.move_bytes_per_second,
         buffer_bytes: settings.share_of(StorageOptions::default().buffer_bytes),
         ..StorageOptions::default()
     };
+    world.hooks.tune_storage(&mut options);
     let data_dirs = settings.data_dirs.others.clone();
     Opening { components, options, start: words.index, data_dirs, replaced: words.replaced.clone() }
 }

@@ -208,7 +208,7 @@ impl Registrar {
 
     async fn keep(&self, addresses: Vec<String>) {
         let book = Arc::clone(&self.address_book);
-        let kept = tokio::task::spawn_blocking(move || book.learn(addresses)).await;
+        let kept = esker_env::spawn_blocking(move || book.learn(addresses)).await;
         if let Ok(Err(error)) = kept {
             tracing::warn!(%error, "the addresses of other nodes can't be kept; a restart relies on the settings");
         }

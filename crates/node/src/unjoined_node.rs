@@ -10,7 +10,9 @@ use crate::pending_services::{LateClock, LateMetadata, LateStorage};
 use crate::settings::{Beginning, Settings};
 use crate::start_error::StartError;
 use esker_cluster::Dial;
-use esker_rpc::transport::{Incoming, Listener, Network, NodeTls, PlainCalls, Switchboard};
+use esker_rpc::transport::{
+    Accepted, ClusterSecret, Connect, Incoming, Listener, Network, NodeTls, PlainCalls, Switchboard,
+};
 use esker_storage::DataDir;
 use esker_types::FormatLevel;
 use std::sync::Arc;
@@ -47,6 +49,8 @@ pub enum Attachment {
     Process(Option<Listener>),
     /// It is the node of one `--disk`.
     Disk(DiskAttachment),
+    /// It is on a simulated network, which has no TLS.
+    Simulated(ClusterSecret, Arc<dyn Connect>, Accepted),
 }
 
 /// What a disk's node shares with its siblings.
@@ -80,10 +84,11 @@ impl UnjoinedNode {
         let credentials = match &attachment {
             Attachment::Process(_) => Credentials::derive(settings.cluster.endpoint.as_ref(), world).await?,
             Attachment::Disk(disk) => disk.credentials.clone(),
+            Attachment::Simulated(secret, ..) => Credentials::without_tls(secret.clone()),
         };
         let (settings, inner) = (settings.clone(), world.clone());
         let (dir, founding, address_book) =
-            tokio::task::spawn_blocking(move || on_disk(&settings, &inner)).await??;
+            esker_env::spawn_blocking(move || on_disk(&settings, &inner)).await??;
         let plain_calls = credentials.tls.as_ref().map(NodeTls::plain_calls).cloned().unwrap_or_default();
         if dir.level() > FormatLevel::One {
             plain_calls.end();
@@ -91,6 +96,7 @@ impl UnjoinedNode {
         let path = dir.path().to_string_lossy().into_owned();
         let connect = match &attachment {
             Attachment::Process(_) => credentials.connect(),
+            Attachment::Simulated(_, connect, _) => connect.clone(),
             Attachment::Disk(disk) => {
                 disk.switchboard.connector(&path, credentials.connect(), disk.cut_off.clone())
             }
@@ -106,6 +112,7 @@ impl UnjoinedNode {
         );
         let stop = CancellationToken::new();
         let accepted = match attachment {
+            Attachment::Simulated(.., accepted) => Some(accepted),
             Attachment::Process(listener) => {
                 listener.map(|listener| credentials.secure(listener).start(stop.clone()))
             }

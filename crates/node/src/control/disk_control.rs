@@ -124,7 +124,7 @@ impl NodeControl {
             error => refused(&format!("was not started: {error}")),
         };
         let dir = path.clone();
-        let look = tokio::task::spawn_blocking(move || DataDir::has_data(&OsDisk, &dir));
+        let look = esker_env::spawn_blocking(move || DataDir::has_data(&OsDisk, &dir));
         let has_data = match timeout(LOOK_TIMEOUT, look).await {
             Ok(Ok(Ok(has_data))) => has_data,
             Ok(Ok(Err(error))) => return Err(refused(&format!("can't be read: {error}"))),

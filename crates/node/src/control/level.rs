@@ -17,7 +17,7 @@ const FAILED_PAUSE: Duration = Duration::from_secs(30);
 /// Writes a level into the directory's marker.
 pub(crate) async fn mark(dir: &Arc<DataDir>, disk: &Arc<dyn Disk>, level: FormatLevel) {
     let (writing, disk) = (dir.clone(), disk.clone());
-    match tokio::task::spawn_blocking(move || writing.mark_level(&*disk, level)).await {
+    match esker_env::spawn_blocking(move || writing.mark_level(&*disk, level)).await {
         // Nothing was upgraded.
         Ok(Ok(())) if dir.origin() == Origin::Created => {
             tracing::debug!(%level, "older releases can't use this new data directory");

@@ -261,7 +261,7 @@ impl Control for NodeControl {
         };
         // A node that restarts now must find its cluster again.
         let (book, address) = (Arc::clone(&self.address_book), seed);
-        let learned = tokio::task::spawn_blocking(move || book.learn([address])).await;
+        let learned = esker_env::spawn_blocking(move || book.learn([address])).await;
         let failed = |error: &dyn std::error::Error| ControlError::Unavailable(error.to_string());
         learned.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
         Ok(self.founding.adopt(cluster).await?)

@@ -10,7 +10,6 @@ use tokio::sync::watch;
 
 /// Why a step was not taken.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum FoundingError {
     #[error(transparent)]
     DataDir(#[from] DataDirError),
@@ -198,7 +197,7 @@ impl Founding {
         step: impl FnOnce(&Founding, &mut Option<Plan>) -> Result<(), FoundingError> + Send + 'static,
     ) -> Result<(), FoundingError> {
         let founding = Arc::clone(self);
-        tokio::task::spawn_blocking(move || {
+        esker_env::spawn_blocking(move || {
             let mut plan = founding.plan.lock().unwrap_or_else(PoisonError::into_inner);
             step(&founding, &mut plan)
         })

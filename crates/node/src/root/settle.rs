@@ -194,7 +194,7 @@ impl Settling {
 
     async fn last_start(&self) -> Result<LastStart, SettleError> {
         let (disk, dir) = (self.disk.clone(), self.data_dir.clone());
-        let read = tokio::task::spawn_blocking(move || LastStart::read(&*disk, &dir));
+        let read = esker_env::spawn_blocking(move || LastStart::read(&*disk, &dir));
         Ok(read.await.map_err(|_| SettleError::Stopping)??)
     }
 
@@ -202,7 +202,7 @@ impl Settling {
         let (disk, dir) = (self.disk.clone(), self.data_dir.clone());
         let (random, given) = (self.row.random.clone(), self.given().cloned());
         let level = self.row.metadata.level(GroupId::DIRECTORY);
-        let write = tokio::task::spawn_blocking(move || {
+        let write = esker_env::spawn_blocking(move || {
             LastStart::write(given.as_ref(), level, &*disk, &dir, &*random)
         });
         Ok(write.await.map_err(|_| SettleError::Stopping)??)
