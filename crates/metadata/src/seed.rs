@@ -16,7 +16,7 @@ use esker_wal::{Record, Wal};
 use openraft::vote::RaftLeaderId as _;
 
 use crate::codec::Encoded as _;
-use crate::rows::{GroupRows, Spaces, StoredRows};
+use crate::rows::{GroupRows, Spaces, StoredRows, TermBounds};
 use crate::types::{LeaderId, LogId, Membership, Peer, SnapshotMeta, StoredMembership, Vote};
 
 /// Rows that count only once they are installed. For a node that is not running; every method blocks.
@@ -73,7 +73,9 @@ impl Seed {
             last_log_id: Some(last),
             last_membership: StoredMembership::new(Some(last), members),
         };
-        self.rows.switch(self.generation, self.spaces, meta).map_err(io::Error::other)?;
+        self.rows
+            .switch(self.generation, self.spaces, meta, TermBounds::default())
+            .map_err(io::Error::other)?;
 
         let group = self.rows.group().0;
         let mut records =

@@ -103,6 +103,9 @@ pub struct SnapshotHeader {
     /// What the rows include: format version, last log id, membership.
     #[prost(bytes = "bytes", tag = "2")]
     pub meta: ::prost::bytes::Bytes,
+    /// The log ids on both sides of the latest changes of leader; empty up to release 0.5.0.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub term_bounds: ::prost::bytes::Bytes,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotFooter {

@@ -14,11 +14,20 @@ use crate::types::{LogId, TypeConfig};
 pub(super) fn check(group: &Group, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Status> {
     let (vote, applied) = group.observe().look(|metrics| (metrics.vote, metrics.last_applied));
     // Raft refuses a deposed leader by itself, and the history of the majority goes on.
-    let (Some(applied), Some(commit), true) = (applied, request.leader_commit, request.vote >= vote) else {
+    let (Some(commit), true) = (request.leader_commit, request.vote >= vote) else {
         return Ok(());
     };
     let named = request.entries.iter().map(|entry| entry.log_id).chain(request.prev_log_id).chain([commit]);
-    if named.filter(|entry| entry.index <= commit.index).all(|entry| fit_one_log(entry, applied)) {
+    check_committed(group, applied, named.filter(|entry| entry.index <= commit.index))
+}
+
+/// The same for any entries that the current leader has committed.
+pub(super) fn check_committed(
+    group: &Group,
+    applied: Option<LogId>,
+    mut committed: impl Iterator<Item = LogId>,
+) -> Result<(), Status> {
+    if applied.is_none_or(|applied| committed.all(|entry| fit_one_log(entry, applied))) {
         return Ok(());
     }
     group.note_divergence();

@@ -26,7 +26,7 @@ use crate::log::LogStore;
 use crate::network::send_snapshot::message_part;
 use crate::network::{Client, Link, Peers, take_snapshot};
 use crate::proto::{ReadRowsRequest, SnapshotHeader, SnapshotMessage, snapshot_message::Part};
-use crate::rows::{GroupRows, RowsView};
+use crate::rows::{GroupRows, RowsView, TermBounds};
 use crate::snapshot::ChunkReader;
 use crate::types::{LogId, Peer, SnapshotMeta};
 
@@ -45,7 +45,11 @@ pub(super) fn give(view: Arc<RowsView>, index: u64) -> Result<Rows, Status> {
     if view.pointer.applied.is_none_or(|applied| applied.index < index) {
         return Err(Status::out_of_range("this node has not applied that entry"));
     }
-    let header = SnapshotHeader { vote: bytes::Bytes::new(), meta: view.pointer.meta().encode() };
+    let header = SnapshotHeader {
+        vote: bytes::Bytes::new(),
+        meta: view.pointer.meta().encode(),
+        term_bounds: view.bounds.encode(),
+    };
     let header = stream::iter([Ok(SnapshotMessage { part: Some(Part::Header(header)) })]);
     // A part is read when the one before has gone, so that nothing piles up here.
     let parts = stream::unfold(ChunkReader::new(view), |mut reader| async move {
@@ -101,6 +105,7 @@ pub(super) struct Offer {
     pub(super) meta: SnapshotMeta,
     /// The last entry that was applied to them.
     pub(super) last: LogId,
+    pub(super) bounds: TermBounds,
     pub(super) messages: take_snapshot::Messages,
 }
 
@@ -119,7 +124,7 @@ pub(super) async fn ask_for_rows(mut client: Client, request: ReadRowsRequest) -
     let Some(last) = meta.last_log_id.filter(|last| last.index >= request.index) else {
         return Err(Status::data_loss("the rows are older than they were to be"));
     };
-    Ok(Offer { meta, last, messages })
+    Ok(Offer { meta, last, bounds: take_snapshot::read_bounds(header.term_bounds)?, messages })
 }
 
 async fn fetch_from(
@@ -128,8 +133,8 @@ async fn fetch_from(
     index: u64,
     log: &mut LogStore,
 ) -> Result<(), Status> {
-    let Offer { meta, last, messages } = offer(client, index).await?;
-    let received = take_snapshot::receive(rows, messages).await?;
+    let Offer { meta, last, bounds, messages } = offer(client, index).await?;
+    let received = take_snapshot::receive(rows, bounds, messages).await?;
     // Others may have elected a leader while this node was away. First, so that a crash leaves no rows of a term that the log
     // doesn't know.
     log.accept_leader_of(last).await.map_err(|error| Status::internal(error.to_string()))?;

@@ -112,13 +112,13 @@ impl LostLog<'_> {
             members.voter_ids().count() == 2 && members.voter_ids().any(|id| id == self.own.0);
         let needed = promised.log_end.filter(|_| !is_one_of_two);
         let applied = timeout(APPLY_MAX, self.rows_beyond(&others, needed)).await;
-        let Offer { meta, last, messages } =
+        let Offer { meta, last, bounds, messages } =
             applied.map_err(|_| waiting("the other members have entries that they can't commit"))?;
         if meta.last_membership.membership() != members {
             return Err(waiting("the members are changing"));
         }
         let failed = |error: tonic::Status| waiting(error.message());
-        let received = take_snapshot::receive(self.rows, messages).await.map_err(failed)?;
+        let received = take_snapshot::receive(self.rows, bounds, messages).await.map_err(failed)?;
         let leader_id = promised.leader.map_or(last.leader_id, |leader| leader.max(last.leader_id));
         log.save_vote(&Vote { leader_id, committed: false }).await?;
         take_snapshot::blocking(move || received.install(meta)).await.map_err(failed)

@@ -33,7 +33,11 @@ pub(crate) async fn send(
         let error = NetworkError::from_string("a received snapshot is installed, never sent on");
         return Err(error.into());
     };
-    let header = proto::SnapshotHeader { vote: vote.encode(), meta: snapshot.meta.encode() };
+    let header = proto::SnapshotHeader {
+        vote: vote.encode(),
+        meta: snapshot.meta.encode(),
+        term_bounds: view.bounds.encode(),
+    };
     let (parts, mut outgoing) = mpsc::channel(CHUNKS_AHEAD);
     let (progress, mut progressed) = watch::channel(());
     let reader = tokio::spawn(read(view, header, parts));

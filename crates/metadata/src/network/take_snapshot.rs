@@ -6,10 +6,11 @@ use std::time::Duration;
 use esker_env::spawn_blocking;
 use tonic::{Status, Streaming};
 
-use crate::codec::Encoded;
+use crate::codec::{Encoded, decode_option};
+use crate::network::divergence;
 use crate::node::Group;
 use crate::proto::{SnapshotHeader, SnapshotMessage, SnapshotReply, snapshot_message::Part};
-use crate::rows::GroupRows;
+use crate::rows::{GroupRows, TermBounds};
 use crate::snapshot::{ReceivedRows, SnapshotData, SnapshotError, SnapshotReceiver, Totals};
 use crate::types::{Snapshot, SnapshotMeta, Vote};
 
@@ -20,7 +21,7 @@ pub(super) type Messages = Streaming<SnapshotMessage>;
 
 /// Receives and installs one snapshot.
 pub(crate) async fn take(group: &Group, mut messages: Messages) -> Result<SnapshotReply, Status> {
-    let Part::Header(SnapshotHeader { vote, meta }) = next(&mut messages).await? else {
+    let Part::Header(SnapshotHeader { vote, meta, term_bounds }) = next(&mut messages).await? else {
         return Err(Status::invalid_argument("a snapshot starts with a header"));
     };
     let malformed = |error: esker_index::codec::Malformed| Status::invalid_argument(error.to_string());
@@ -33,7 +34,13 @@ pub(crate) async fn take(group: &Group, mut messages: Messages) -> Result<Snapsh
     if let Some(newer) = newer_vote(group, &vote) {
         return Ok(SnapshotReply { vote: newer.encode() });
     }
-    let rows = receive(group.rows(), messages).await?;
+    let bounds = read_bounds(term_bounds)?;
+    divergence::check_committed(
+        group,
+        group.rows().pointer().applied,
+        bounds.0.iter().copied().chain(meta.last_log_id),
+    )?;
+    let rows = receive(group.rows(), bounds, messages).await?;
     let snapshot = Snapshot { meta, snapshot: SnapshotData::Received(rows) };
     let reply = group.raft().install_full_snapshot(vote, snapshot).await;
     let reply = reply.map_err(|error| Status::unavailable(error.to_string()))?;
@@ -46,8 +53,18 @@ fn newer_vote(group: &Group, vote: &Vote) -> Option<Vote> {
     (own > *vote).then_some(own)
 }
 
+pub(super) fn read_bounds(bytes: bytes::Bytes) -> Result<TermBounds, Status> {
+    decode_option(bytes)
+        .map(Option::unwrap_or_default)
+        .map_err(|error| Status::invalid_argument(error.to_string()))
+}
+
 /// Receives what follows the header.
-pub(super) async fn receive(rows: &Arc<GroupRows>, mut messages: Messages) -> Result<ReceivedRows, Status> {
+pub(super) async fn receive(
+    rows: &Arc<GroupRows>,
+    bounds: TermBounds,
+    mut messages: Messages,
+) -> Result<ReceivedRows, Status> {
     let rows = Arc::clone(rows);
     let mut receiver = blocking(move || SnapshotReceiver::new(&rows)).await?;
     loop {
@@ -61,7 +78,9 @@ pub(super) async fn receive(rows: &Arc<GroupRows>, mut messages: Messages) -> Re
             }
             Part::Footer(footer) => {
                 let totals = Totals { rows: footer.rows, state_hash: footer.state_hash };
-                return blocking(move || receiver.finish(totals)).await;
+                let mut received = blocking(move || receiver.finish(totals)).await?;
+                received.bounds = bounds;
+                return Ok(received);
             }
             Part::Header(_) => return Err(Status::invalid_argument("a snapshot has one header")),
         };

@@ -3,6 +3,7 @@
 mod pointer;
 mod store;
 mod stored;
+mod terms;
 mod view;
 mod waiters;
 
@@ -10,4 +11,5 @@ pub(crate) use pointer::{MARK, Marks, POINTERS, Pointer, keyspace_name, keyspace
 pub(crate) use store::{GroupRows, RowsFailure};
 pub(crate) use stored::Spaces;
 pub use stored::StoredRows;
+pub(crate) use terms::TermBounds;
 pub(crate) use view::RowsView;

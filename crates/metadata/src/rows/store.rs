@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use crate::codec::{Encoded, encode_option};
 use crate::rows::pointer::{POINTERS, keyspace_name, keyspace_prefix};
 use crate::rows::waiters::Waiters;
-use crate::rows::{MARK, Marks, Pointer, RowsView, Spaces, StoredRows};
+use crate::rows::{MARK, Marks, Pointer, RowsView, Spaces, StoredRows, TermBounds};
 use crate::types::SnapshotMeta;
 
 /// How much is copied at a time.
@@ -89,11 +89,16 @@ impl GroupRows {
         let next_generation = AtomicU64::new(pointer.generation + 1);
         let applied_entries = watch::Sender::new(applied_entries(&pointer));
         let record = group_record(engine.get(&rows.spaces().main, &keys::group())?)?;
+        // An unreadable row only weakens a check, and must not stop the replica.
+        let bounds = engine.get(&pointers, &TermBounds::key(group)).ok().flatten();
+        let bounds = Arc::new(
+            bounds.and_then(|row| TermBounds::from_row(&row, pointer.generation)).unwrap_or_default(),
+        );
         Ok(GroupRows {
             engine,
             group,
             pointers,
-            current: RwLock::new(Arc::new(RowsView { rows, pointer })),
+            current: RwLock::new(Arc::new(RowsView { rows, pointer, bounds })),
             next_generation,
             applied_entries,
             clock: RwLock::new(record.clock()),
@@ -114,7 +119,7 @@ impl GroupRows {
         let spaces = Spaces::open(&*engine, &name)?;
         let rows = StoredRows::new(engine.view()?, spaces);
         let next_generation = AtomicU64::new(pointer.generation + 1);
-        let current = RwLock::new(Arc::new(RowsView { rows, pointer }));
+        let current = RwLock::new(Arc::new(RowsView { rows, pointer, bounds: Arc::default() }));
         let (applied_entries, clock) = (watch::Sender::new(0), RwLock::default());
         let level = AtomicU16::new(FormatLevel::default().number());
         let waiters = Waiters::default();
@@ -173,7 +178,8 @@ impl GroupRows {
         // Otherwise a commit came between, which shows its own.
         if current.pointer == pointer {
             let rows = StoredRows::new(view, current.rows.spaces().clone());
-            let before = std::mem::replace(&mut *current, Arc::new(RowsView { rows, pointer }));
+            let renewed = RowsView { rows, pointer, bounds: Arc::clone(&current.bounds) };
+            let before = std::mem::replace(&mut *current, Arc::new(renewed));
             drop(current);
             drop(before);
         }
@@ -181,11 +187,17 @@ impl GroupRows {
     }
 
     /// Shows the rows that a commit led to. Nobody else writes meanwhile, so they are exactly what the pointer says.
-    fn show(&self, spaces: Spaces, pointer: Pointer, record: GroupRecord) -> Result<(), RowsFailure> {
+    fn show(
+        &self,
+        spaces: Spaces,
+        pointer: Pointer,
+        bounds: Arc<TermBounds>,
+        record: GroupRecord,
+    ) -> Result<(), RowsFailure> {
         let entries = applied_entries(&pointer);
         // Before the rows: who reads them finds a level that is no lower than theirs.
         self.level.fetch_max(record.level.number(), Ordering::Relaxed);
-        let rows = Arc::new(RowsView { rows: StoredRows::new(self.engine.view()?, spaces), pointer });
+        let rows = Arc::new(RowsView { rows: StoredRows::new(self.engine.view()?, spaces), pointer, bounds });
         let before =
             std::mem::replace(&mut *self.current.write().unwrap_or_else(PoisonError::into_inner), rows);
         // Closing a view may take the engine a while.
@@ -240,8 +252,22 @@ impl GroupRows {
         batch.put(&spaces.main, MARK, encode_option(pointer.applied.as_ref()));
         batch.put(&self.pointers, Pointer::key(self.group), pointer.encode());
         self.engine.commit(batch, Durability::Buffered)?;
-        self.show(spaces.clone(), pointer, record)?;
+        self.show(spaces.clone(), pointer, Arc::clone(&current.bounds), record)?;
         self.waiters.wake(&awaitable);
+        Ok(())
+    }
+
+    /// Records changes of leader among entries that are about to be applied, without syncing.
+    pub(crate) fn add_term_bounds(&self, new: &TermBounds) -> Result<(), KvError> {
+        if new.0.is_empty() {
+            return Ok(());
+        }
+        let view = self.view();
+        let (bounds, mut batch) = (view.bounds.merged(new), Batch::new());
+        batch.put(&self.pointers, TermBounds::key(self.group), bounds.row(view.pointer.generation));
+        self.engine.commit(batch, Durability::Buffered)?;
+        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        Arc::make_mut(&mut current).bounds = Arc::new(bounds);
         Ok(())
     }
 
@@ -258,7 +284,7 @@ impl GroupRows {
             opened => opened?,
         };
         let (generation, spaces) = rows.fresh_spaces()?;
-        rows.switch(generation, spaces, SnapshotMeta::default())
+        rows.switch(generation, spaces, SnapshotMeta::default(), TermBounds::default())
     }
 
     /// Makes received rows the group's rows, durably and in one step, and drops the old ones.
@@ -267,6 +293,7 @@ impl GroupRows {
         generation: u64,
         spaces: Spaces,
         meta: SnapshotMeta,
+        bounds: TermBounds,
     ) -> Result<(), RowsFailure> {
         let SnapshotMeta { last_log_id: applied, last_membership: membership } = meta;
         let marks =
@@ -276,9 +303,10 @@ impl GroupRows {
         let mut batch = Batch::new();
         batch.put(&spaces.main, MARK, encode_option(pointer.applied.as_ref()));
         batch.put(&self.pointers, Pointer::key(self.group), pointer.encode());
+        batch.put(&self.pointers, TermBounds::key(self.group), bounds.row(generation));
         let old = self.view().rows.spaces().clone();
         self.engine.commit(batch, Durability::Synced)?;
-        self.show(spaces, pointer, record)?;
+        self.show(spaces, pointer, Arc::new(bounds), record)?;
         old.drop(&*self.engine)?;
         Ok(())
     }

@@ -7,13 +7,14 @@ use bytes::Bytes;
 use esker_index::rows::{ReadRows, RowsError, Visit};
 use esker_kv::Pairs;
 
-use crate::rows::{Pointer, StoredRows};
+use crate::rows::{Pointer, StoredRows, TermBounds};
 
 /// Rows that never change, and the log entry that they are the result of. Reading blocks on the engine.
 #[derive(Clone, Debug)]
 pub(crate) struct RowsView {
     pub(crate) rows: StoredRows,
     pub(crate) pointer: Pointer,
+    pub(crate) bounds: Arc<TermBounds>,
 }
 
 impl RowsView {

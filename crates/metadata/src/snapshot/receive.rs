@@ -6,7 +6,7 @@ use bytes::Bytes;
 use esker_env::spawn_blocking;
 use esker_kv::{Batch, Durability};
 
-use crate::rows::{GroupRows, RowsView, Spaces};
+use crate::rows::{GroupRows, RowsView, Spaces, TermBounds};
 use crate::snapshot::chunk::{Summary, read_rows};
 use crate::snapshot::{ChunkReader, SnapshotError, SnapshotPart, Totals};
 use crate::types::SnapshotMeta;
@@ -74,7 +74,7 @@ impl SnapshotReceiver {
         if self.summary.totals() != totals {
             return Err(SnapshotError::Incomplete);
         }
-        Ok(ReceivedRows { target: self.target })
+        Ok(ReceivedRows { target: self.target, bounds: TermBounds::default() })
     }
 }
 
@@ -82,13 +82,15 @@ impl SnapshotReceiver {
 #[derive(Debug)]
 pub(crate) struct ReceivedRows {
     target: Fresh,
+    /// Those of the sender, if it has told them.
+    pub(crate) bounds: TermBounds,
 }
 
 impl ReceivedRows {
     /// Replaces the group's rows, durably and in one step.
     pub(crate) fn install(mut self, meta: SnapshotMeta) -> Result<(), SnapshotError> {
         if let Some(spaces) = self.target.spaces.take() {
-            self.target.rows.switch(self.target.generation, spaces, meta)?;
+            self.target.rows.switch(self.target.generation, spaces, meta, self.bounds)?;
         }
         Ok(())
     }

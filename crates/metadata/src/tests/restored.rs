@@ -11,7 +11,7 @@ use crate::node::are_two;
 use crate::proto::{AppendRequest, VoteRequest, append_reply};
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
-use crate::tests::support::{Client, GROUP, PATIENCE};
+use crate::tests::support::{Client, GROUP, PATIENCE, until};
 use crate::types::{LeaderId, Vote};
 use crate::{GroupStatus, Role, Settings};
 
@@ -232,4 +232,45 @@ async fn nodes_with_new_engines_need_the_word_of_all_voters_to_elect_a_leader() 
     let leader = cluster.leader().await;
     assert!(cluster.client(leader).exists(bucket, "kept").await);
     cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_of_another_history_does_not_overwrite_the_forgotten_writes() {
+    let mut cluster = Cluster::form_on(Machine::simulated, |settings| {
+        patient(settings);
+        (settings.entries_per_snapshot, settings.entries_kept) = (10, 0);
+    })
+    .await;
+    let bucket = cluster.client(0).create_bucket("alpha").await;
+    cluster.assert_equal_states().await;
+    let witness = cluster.leader().await;
+    let forgetful = [(witness + 1) % 3, (witness + 2) % 3];
+    let backups = forgetful.map(|at| (at, cluster.back_up(at)));
+    cluster.client(witness).put(bucket, "forgotten").await;
+    cluster.assert_equal_states().await;
+    let applied = cluster.client(witness).applied();
+    cluster.kill(witness).await;
+    for (at, backup) in backups {
+        cluster.kill(at).await;
+        cluster.restore(at, backup);
+    }
+
+    // Twice, so that the leader knows of the fork only from its disk.
+    for _ in 0..2 {
+        for at in cluster.running() {
+            cluster.kill(at).await;
+        }
+        for at in forgetful {
+            cluster.start(at).await;
+        }
+        let leader = cluster.client(cluster.leader().await);
+        for i in 0..30 {
+            leader.put(bucket, &format!("key-{i}")).await;
+        }
+        wait(&leader, "the fork is purged", |status| status.purged_index > Some(applied + 5)).await;
+    }
+    cluster.start(witness).await;
+    let returned = cluster.client(witness);
+    until("it notices the other history", async || returned.0.has_diverged()).await;
+    assert_eq!(*cluster.engine(witness).snapshots.borrow(), 0);
 }
