@@ -107,6 +107,11 @@ impl RingMark {
         lacking.map(|(gateway, _)| gateway.clone()).collect()
     }
 
+    /// Whether a gateway has registered any key. Others list a new one before it does.
+    pub fn has_registered(&self, gateway: &str) -> bool {
+        self.gateways.get(gateway).is_some_and(|keys| !keys.is_empty())
+    }
+
     /// Its row.
     pub fn row(&self) -> (String, Option<Bytes>) {
         (RowName::RingMark.to_string(), Some(Row::RingMark(self.clone()).encode()))

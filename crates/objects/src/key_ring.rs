@@ -72,7 +72,7 @@ impl Objects {
     ///
     /// # Errors
     /// `KMS.NotFoundException`; `KMS.DisabledException` if not every gateway has the named key; `ServiceUnavailable` if this one
-    /// can't use it.
+    /// can't use it, or another has yet to register its ring.
     pub async fn master_key(&self, name: Option<&str>) -> Result<Option<MasterKey>, S3Error> {
         if self.metadata.level(GroupId::DIRECTORY) < FormatLevel::Four {
             return Ok(None);
@@ -100,9 +100,15 @@ impl Objects {
         let Some(fingerprint) = mark.fingerprint(name) else {
             return Err(S3Error::message(ErrorCode::KmsNotFound, format!("The key ring has no key {name}.")));
         };
-        if name != active && !mark.lacking(name).is_empty() {
+        let lacking = if name == active { Vec::new() } else { mark.lacking(name) };
+        if lacking.iter().any(|gateway| mark.has_registered(gateway)) {
             let message = format!("The key {name} is not in the key ring of every gateway.");
             return Err(S3Error::message(ErrorCode::KmsDisabled, message));
+        }
+        if !lacking.is_empty() {
+            let message =
+                format!("The key {name} can't be used until every gateway has registered its key ring.");
+            return Err(S3Error::message(ErrorCode::ServiceUnavailable, message));
         }
         let key =
             ring.filter(|ring| ring.fingerprint(name) == Some(fingerprint)).and_then(|ring| ring.get(name));

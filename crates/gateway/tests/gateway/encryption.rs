@@ -595,3 +595,20 @@ async fn a_fork_of_a_fork_reads_the_objects_of_both_ancestors_in_every_mode() {
     let with_wrong_key = with_key(world.request("GET", "/grandchild/bucket-Customer"), OWN, CUSTOMER_KEYS[1]);
     with_wrong_key.send().await.expect(403);
 }
+
+#[tokio::test]
+async fn a_named_key_is_only_unavailable_until_a_joining_gateway_has_registered() {
+    let (world, ring) = (Encrypting::with_ring().await, ring());
+    let keys: Vec<_> = ring.fingerprints().collect();
+    let mut mark = RingMark::default();
+    mark.register("a", &keys).unwrap();
+    mark.set_gateways(["a", "b"].map(str::to_owned));
+    for (registered, status) in [(0, 503), (1, 400), (2, 200)] {
+        if registered > 0 {
+            mark.register("b", &keys[..registered]).unwrap();
+        }
+        world.0.objects.identities.update(|_| ((), vec![mark.row()])).await.unwrap();
+        Named.write(world.put("/bucket/key", bytes(9))).send().await.expect(status);
+        Managed.write(world.put("/bucket/key", bytes(9))).send().await.expect(200);
+    }
+}
