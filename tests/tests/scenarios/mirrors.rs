@@ -137,11 +137,14 @@ async fn promoting_a_restored_copy_of_a_mirror_leaves_the_original_following() {
         Server::start_in(&data, Options::default()).expect("it starts")
     };
     let promote = ["mirror", "promote", &bucket.name, "--force", "--yes"];
-    esker_aws(&restore("paused"), &promote).success();
+    let paused = restore("paused");
+    esker_aws(&paused, &promote).success();
+    await_warning(&source, "takes writes of its own");
     bucket.put("later", b"x").await;
     await_mirror(&mirror, &bucket.name, |it| it["versions"] == 1);
 
     await_unread(&source, &bucket.name, 0);
+    assert_eq!(esker_aws(&source, &["mirror", "status"]).success(), "no mirrors\n");
     let resumed = restore("resumed");
     esker_aws(&resumed, &["job", "resume", &format!("mirror:{}", bucket.name)]).success();
     await_error(&resumed, &bucket.name, "--force");

@@ -50,6 +50,14 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
                 return done();
             }
             or_refuse!(feed.check(context.rows, position)?.map_err(Refusal::from));
+            if reader.mirrored_at.is_some() {
+                // This mirror still follows, so it was a restored copy that reported its promotion.
+                let mut record = crate::mirrors::record(context.rows, id)?;
+                let promoted = &mut record.warnings.promoted_mirror;
+                if promoted.take_if(|(reader, at)| reader == name && *at < position.sequence).is_some() {
+                    context.save(keys::mirror(id), &record);
+                }
+            }
             ReaderRecord { position, mirrored_at: reader.mirrored_at.map(|_| context.time()), ..reader }
         }
         (Some(reader), ReaderChange::Skip) => {

@@ -139,8 +139,7 @@ impl Mirrors {
         let before = self.status(route).await?;
         let deadline = Instant::now() + CATCH_UP;
         let change = match force && self.objects.metadata.level(route.group) >= FormatLevel::Six {
-            // A paused mirror may be the rehearsal of a restore, which must not alarm production.
-            true => MirrorChange::Force { settings, must_notify: !link.is_paused },
+            true => MirrorChange::Force { settings, must_notify: true },
             false => MirrorChange::Promote { handover, settings },
         };
         loop {

@@ -61,3 +61,13 @@ fn warnings_need_level_six_and_their_bytes_are_pinned() {
     all.push(("row", record_at(FormatLevel::Six, status(&group).record)));
     pinned(&all, &expect_file!["../../golden/level-6-mirrors.txt"]);
 }
+
+#[test]
+fn a_source_stops_warning_once_the_original_mirror_passes_the_promotion() {
+    let mut pair = Pair::following(versioned(&["a"]), 0);
+    pair.write([notice(status(&pair.mirror).sequence), stored("b", 2)]);
+    pair.report();
+    assert!(status(&pair.source).record.warnings.is_split(), "that report may predate the promotion");
+    pair.catch_up();
+    assert!(status(&pair.source).record.warnings.is_empty());
+}
