@@ -384,12 +384,17 @@ impl Authenticator {
         let is_ending =
             keys.pairs().iter().any(|pair| pair.access_key == access_key && pair.until().is_some());
         let now = if is_ending { now.max(self.clock.now()) } else { now };
-        // Without the identity key, only the access key tells that the node's own pair may be one that has ended.
-        let may_have_ended = || keys.ended(now).any(|pair| pair.access_key == access_key);
         let is_meant = |pair: &&RootKey| pair.access_key == access_key && pair.is_valid_at(now);
         let mut pairs = keys.pairs().iter().filter(is_meant).peekable();
+        // Without the identity key, secrets can't be compared, so the node's own pair may be any that had its access key.
+        let is_suspect = || keys.ended(now).any(|pair| pair.access_key == access_key);
         if self.identities.has_lost_key() {
-            return Ok(own().filter(|_| pairs.peek().is_some() || !may_have_ended()));
+            if pairs.peek().is_some() && is_suspect() {
+                let why = "This node lacks the identity key, so it can't tell this access key's secret from a replaced one. \
+                           Restore identity.key, or restart the node with a new root access key.";
+                return Err(S3Error::message(ErrorCode::ServiceUnavailable, why));
+            }
+            return Ok(own().filter(|_| !is_suspect()));
         }
         if pairs.peek().is_none() {
             return Ok(None);
@@ -397,7 +402,7 @@ impl Authenticator {
         let key = match (self.identities.key(), own()) {
             (Ok(key), _) => key,
             // The node gets the key in a moment, as when an upgrade was just finished. Its own pair counted until then.
-            (Err(_), Some(own)) if !may_have_ended() => return Ok(Some(own)),
+            (Err(_), Some(own)) if !is_suspect() => return Ok(Some(own)),
             (Err(error), _) => return Err(error),
         };
         Ok(pairs.filter_map(|pair| pair.secret(&key)).nth(turn).map(SecretKey::new))

@@ -1,7 +1,9 @@
 //! Nodes whose settings give different root keys.
 
 use e2e::cluster::{Cluster, Node, PATIENCE, Reach};
+use e2e::http::send;
 use e2e::program::run;
+use e2e::request::Request;
 use e2e::server::{ACCESS_KEY, SECRET_KEY, esker};
 use e2e::wait::eventually;
 
@@ -85,4 +87,26 @@ fn nodes_with_different_root_keys_agree_on_one_set() {
     });
     await_works(cluster.nodes(), made, true);
     await_works(cluster.nodes(), changed, true);
+}
+
+#[test]
+fn losing_the_identity_key_revives_no_replaced_secret() {
+    let mut cluster = Cluster::alone();
+    let node = cluster.node_mut(0);
+    let start_with = |node: &mut Node, keys: [&str; 2]| {
+        node.kill9();
+        VARIABLES.iter().zip(keys).for_each(|(name, value)| node.set_env(name, value));
+        node.start();
+    };
+    node.await_line("Ready", PATIENCE);
+    start_with(node, [ACCESS_KEY, "a new secret"]);
+    node.await_line("are the cluster's from now on", PATIENCE);
+    std::fs::remove_file(node.data_dir().join("identity.key")).expect("it was written");
+    start_with(node, FIRST);
+    node.await_line("Ready", PATIENCE);
+    send(&*node, Request::new("GET", "/")).expect_error(503, "ServiceUnavailable");
+
+    let rescue = ["rescue", "a third secret"];
+    start_with(node, rescue);
+    await_works(cluster.nodes(), rescue, true);
 }

@@ -214,11 +214,13 @@ impl S3Service {
         }
         self.core.identities.await_first_look().await;
         let destination = self.destination(arrival.head);
-        // Operators must get an answer from a node that has no quorum.
-        if !matches!(destination, Destination::Operator(_)) {
-            if let Some(why) = self.probe.refusal() {
-                return Err(S3Error::message(ErrorCode::ServiceUnavailable, why));
-            }
+        if !matches!(destination, Destination::Operator(_))
+            && let Some(why) = self.probe.refusal()
+        {
+            return Err(S3Error::message(ErrorCode::ServiceUnavailable, why));
+        }
+        // Until then the node's own root keys may be replaced ones. They are good only for finding and mending a lack of quorum.
+        if !matches!(destination, Destination::Operator(OperatorAction::Status | OperatorAction::Disks)) {
             self.core.identities.require_first_look().await?;
         }
         let doors = Doors { authenticator: &self.authenticator, throttle: &self.throttle };

@@ -51,3 +51,22 @@ async fn the_cluster_s_root_keys_take_the_place_of_a_node_s_own() {
     assert_eq!(asked_by(&world, &keys("two")).await, accepted);
     assert_eq!(asked_by(&world.second().await, &keys("one")).await.0, 403, "its time is over");
 }
+
+#[tokio::test]
+async fn replaced_keys_command_nothing_before_a_node_has_reached_its_cluster() {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    agree_on(&world, 0, &[("new", None)]).await;
+    world.metadata.cut_off();
+    let restarted = world.second().await;
+    let status = || restarted.get("/_esker/Status").send();
+    let diagnosis = async {
+        // Each waits for the cluster as long as the command may have, and is then admitted: this gateway has no node to ask.
+        status().await.expect(501);
+        status().await.expect(501);
+        world.metadata.heal();
+    };
+    let (reset, ()) = tokio::join!(restarted.request("POST", "/_esker/ResetRootKeys").send(), diagnosis);
+    reset.expect(403);
+    status().await.expect(403);
+}
