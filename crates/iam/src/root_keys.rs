@@ -6,7 +6,7 @@
 use crate::rows::{Format, Row, RowName, Seconds, read_base64, write_base64};
 use crate::seal::{IdentityKey, Purpose};
 use bytes::Bytes;
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::OnceLock;
@@ -115,7 +115,7 @@ impl RootKeys {
         RootKeys { version: Format, pairs, retired: Vec::new() }
     }
 
-    /// These pairs in place of the present ones. Those that are left out or have ended are remembered, which needs format level 6.
+    /// These pairs in place of the present ones. Those that are left out or have ended are remembered.
     #[must_use]
     pub fn followed_by(&self, pairs: Vec<RootKey>, now: Timestamp) -> RootKeys {
         let is_left_out = |old: &&RootKey| pairs.iter().all(|new| new.secret != old.secret);
@@ -128,6 +128,16 @@ impl RootKeys {
                 bytes <= RETIRED_BYTES_MAX
             });
         RootKeys { version: Format, pairs, retired: retired.collect() }
+    }
+
+    /// The same as a level can store it. Below 6, retired pairs stand among the others, with an end that no clock is before.
+    #[must_use]
+    pub fn at_level(mut self, level: FormatLevel) -> RootKeys {
+        if level < FormatLevel::Six {
+            self.retired.iter_mut().for_each(|pair| pair.end(Timestamp(0)));
+            self.pairs.append(&mut self.retired);
+        }
+        self
     }
 
     /// The pairs that are known to have ended.
@@ -197,6 +207,24 @@ mod tests {
         let read = RootKeys::read(&stored).expect("readable");
         let ended: Vec<_> = read.ended(now).take(2).map(|pair| pair.secret(&key)).collect();
         assert_eq!(ended, [Some("798"), Some("797")]);
+    }
+
+    #[test]
+    fn pairs_that_end_below_level_six_are_remembered_in_the_released_format() {
+        let (key, now) = (IdentityKey::new([7; 32]), Timestamp(0));
+        let mut keys = RootKeys::default();
+        for (number, level) in
+            (0..).zip([FormatLevel::Three, FormatLevel::Five, FormatLevel::Five, FormatLevel::Six])
+        {
+            let pair = RootKey::seal("admin", &number.to_string(), "a test", &key, [number; 16]);
+            let stored =
+                keys.followed_by(Vec::from_iter(pair), now).at_level(level).row().1.expect("a value");
+            assert_eq!(String::from_utf8_lossy(&stored).contains("retired"), level == FormatLevel::Six);
+            keys = RootKeys::read(&stored).expect("readable");
+            assert_eq!(keys.pairs().iter().filter(|pair| pair.is_valid_at(now)).count(), 1);
+        }
+        let ended: Vec<_> = keys.ended(now).filter_map(|pair| pair.secret(&key)).collect();
+        assert_eq!(ended, ["2", "1", "0"]);
     }
 
     /// Made with Python's `cryptography`.

@@ -101,11 +101,6 @@ impl RootRow {
         sealed.ok_or(RowError::Sealing)
     }
 
-    /// Whether the row can remember pairs that have ended.
-    pub(super) fn remembers(&self) -> bool {
-        self.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Six
-    }
-
     /// Commits these pairs in place of those `before`, if no identity has changed since `known`.
     pub(super) async fn write(
         &self,
@@ -114,7 +109,7 @@ impl RootRow {
         pairs: Vec<RootKey>,
     ) -> Result<(), RowError> {
         let after = before.followed_by(pairs, self.now());
-        let after = if self.remembers() { after } else { RootKeys::new(after.pairs().to_vec()) };
+        let after = after.at_level(self.metadata.level(GroupId::DIRECTORY));
         let change = ChangeIdentities { known, changes: vec![after.row()] };
         match self.proposals.propose(change.into()).await? {
             Ok(()) => Ok(()),

@@ -155,7 +155,7 @@ impl Settling {
         Ok(Some(agreement))
     }
 
-    /// Tells the cluster of keys that it replaced before format level 6, and so has forgotten.
+    /// Tells the cluster of keys that an earlier release replaced and forgot.
     async fn remember(
         &self,
         version: u64,
@@ -163,7 +163,7 @@ impl Settling {
         keys: &Keys,
         key: &IdentityKey,
     ) -> Result<(), RowError> {
-        if !self.row.remembers() || row.pairs().iter().any(|pair| is_pair(pair, keys, key)) {
+        if row.pairs().iter().any(|pair| is_pair(pair, keys, key)) {
             return Ok(());
         }
         let mut ended = self.row.seal(keys, &self.row.node, key)?;
