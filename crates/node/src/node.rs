@@ -253,7 +253,7 @@ impl Node {
             plain_calls: unjoined_node.plain_calls.clone(),
         });
         access.go_on(unjoined_node.control.clone().watch_disks());
-        access.go_on(unjoined_node.control.clone().call_roll());
+        access.go_on(unjoined_node.control.clone().call_roll(unjoined_node.dial.clone()));
         Ok(Node {
             unjoined_node,
             engine,

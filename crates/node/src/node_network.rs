@@ -86,7 +86,7 @@ impl Credentials {
     /// The same socket, on which others need TLS.
     pub fn secure(&self, listener: Listener) -> Listener {
         match &self.tls {
-            Some(tls) => listener.secured(tls.clone()),
+            Some(tls) => listener.secured(tls.clone()).reporting_to(self.claims.clone()),
             None => listener,
         }
     }

@@ -2,10 +2,11 @@
 
 use super::objects::{assert_all_there, fill};
 use e2e::bucket::{Bucket, State};
-use e2e::cluster::{Cluster, Node, Options, PATIENCE, Reach};
+use e2e::cluster::{Cluster, Node, Options, PATIENCE, Reach, SECRET};
 use e2e::http::send;
 use e2e::request::Request;
 use e2e::server::scratch_dir;
+use e2e::wait::eventually;
 
 #[track_caller]
 fn await_problem(cluster: &Cluster, index: usize, text: &str) {
@@ -94,5 +95,62 @@ fn a_server_with_a_state_directory_founds_no_second_store_until_the_record_is_de
         node.set_reach(Reach::ByClients);
         node.restart();
         node.await_ready(PATIENCE);
+    }
+}
+
+#[test]
+fn an_emptied_first_node_founds_nothing_with_wrong_settings_and_yields_even_after_it_was_declared_lost() {
+    let mut cluster = Cluster::grown(Options::nodes(3));
+    let id = cluster.await_settled(0).cluster();
+    let (address, secret) = (cluster.node(0).cluster_address(), cluster.secret().to_owned());
+    let first = cluster.node_mut(0);
+    first.kill9();
+    first.wipe();
+    for (secret, clock_offset) in [(&*secret, -3 * 86_400), ("a secret with a typo in it", 0)] {
+        first.set_env(SECRET, secret);
+        first.set_clock_offset(clock_offset);
+        first.restart();
+        first.await_line("waiting for refused calls to end", PATIENCE);
+    }
+    let lost = eventually("it is declared lost", PATIENCE, || {
+        match cluster.admin(1, &["node", "replace", &address]) {
+            done if done.code == Some(0) => Ok(()),
+            refused => Err(refused.stderr),
+        }
+    });
+    lost.unwrap_or_else(|why| panic!("{why}"));
+    let first = cluster.node_mut(0);
+    assert!(first.ready().is_err_and(|why| why.contains("refused calls")), "{}", first.logs());
+
+    // A separate store can be founded out of reach, and callers without its secret don't stop it.
+    for reach in [Reach::ByClients, Reach::ByOthers] {
+        first.set_reach(reach);
+        first.restart();
+        first.await_ready(PATIENCE);
+    }
+    first.await_line("refused a connection", PATIENCE);
+    send(&*first, Request::new("PUT", "/separate")).expect_status(200);
+    first.set_env(SECRET, &secret);
+    first.restart();
+    await_problem(&cluster, 0, "this separate store refuses requests");
+    send(cluster.node(0), Request::new("PUT", "/late")).expect_error(503, "ServiceUnavailable");
+
+    let first = cluster.node_mut(0);
+    first.kill9();
+    first.wipe();
+    first.start_with(&["--erasure", "4+2"]);
+    cluster.await_ready();
+    assert_eq!(cluster.status(0).expect("a status").cluster(), id);
+}
+
+#[test]
+fn a_reachable_server_judges_its_code_only_after_it_has_listened_for_a_cluster() {
+    for disks in [0, 2] {
+        let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(disks));
+        let node = cluster.node_mut(0);
+        node.set_reach(Reach::ByOthers);
+        node.start_with(&["--erasure", "4+2"]);
+        node.await_line("in case a cluster expects a member", PATIENCE);
+        node.await_line("each --disk is a node", PATIENCE);
     }
 }

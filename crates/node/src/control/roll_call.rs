@@ -3,9 +3,10 @@
 
 use super::node::{Member, NodeControl};
 use crate::forming::founds_alone;
+use esker_cluster::Dial;
 use esker_rpc::transport::{NodeAddress, OTHER_CLUSTER};
 use esker_rpc::{ControlError, Hello, JoinStage};
-use esker_types::{FormatLevel, NodeRole, NodeState};
+use esker_types::{FormatLevel, NodeId, NodeRole, NodeState};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,14 +19,14 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl NodeControl {
     /// Runs until it is dropped. Only voters call, so that the calls don't multiply with the cluster's size.
-    pub(crate) async fn call_roll(self: Arc<Self>) {
+    pub(crate) async fn call_roll(self: Arc<Self>, dial: Arc<dyn Dial>) {
         let Ok(member) = self.member() else { return };
         loop {
             let own = self.founding.hello();
             let servers = missing_servers(member, &own, &self.address_book.all());
             let calls: Vec<_> = servers
                 .iter()
-                .map(|(server, absence)| timeout(CALL_TIMEOUT, self.call(server, *absence, &own)))
+                .map(|(server, absence)| timeout(CALL_TIMEOUT, self.call(server, *absence, &own, &*dial)))
                 .collect();
             let found = join_all(calls).await;
             member.rivals.found.send_replace(found.into_iter().flatten().flatten().collect());
@@ -34,7 +35,7 @@ impl NodeControl {
     }
 
     /// Invites an empty node that would otherwise found a store. Returns the problem if a stranger answers.
-    async fn call(&self, server: &str, absence: Absence, own: &Hello) -> Option<String> {
+    async fn call(&self, server: &str, absence: Absence, own: &Hello, dial: &dyn Dial) -> Option<String> {
         match self.peers.control(server).ok()?.hello().await {
             Ok(hello) if needs_invitation(&hello, own.levels.marked) => {
                 // The same node for every voter. The nodes of its other disks follow it.
@@ -45,11 +46,17 @@ impl NodeControl {
                 );
                 None
             }
-            Err(ControlError::Denied(why)) if why == OTHER_CLUSTER => Some(format!(
-                "a different store answers at {server}: keep clients away from it. Mount that server's disk, or copy out what was \
+            Err(ControlError::Denied(why)) if why == OTHER_CLUSTER => {
+                if absence != Absence::Named {
+                    // The ping is refused, but tells that store that it has a member's address.
+                    let _ = timeout(CALL_TIMEOUT / 2, dial.storage(NodeId(0), server).usage()).await;
+                }
+                Some(format!(
+                    "a different store answers at {server}: keep clients away from it. Mount that server's disk, or copy out what was \
                  written there and restart it with empty directories. If it is meant to be separate, give it another secret, or \
-                 remove it from the --join and --peers of this cluster's nodes"
-            )),
+                 an address that no member had and no --join or --peers names"
+                ))
+            }
             Err(ControlError::Denied(why)) if absence == Absence::Member => Some(format!(
                 "the server at {server} refuses this cluster's calls, and may be a different store: {why}"
             )),
@@ -63,8 +70,10 @@ impl NodeControl {
 enum Absence {
     /// It has a member that missed its last ping, or that has the metadata role and gets no pings.
     Member,
-    /// It has no member, but a lost node was there, or this node's settings name it. A first node may return days after it was given up.
-    Former,
+    /// It has no member, but a lost node was there. A first node may return days after it was given up.
+    Lost,
+    /// Only this node's settings name it, perhaps by mistake, which must not stop a store there.
+    Named,
 }
 
 fn missing_servers(member: &Member, own: &Hello, known: &[String]) -> BTreeMap<String, Absence> {
@@ -73,13 +82,13 @@ fn missing_servers(member: &Member, own: &Hello, known: &[String]) -> BTreeMap<S
     };
     let server = |address: &str| NodeAddress::parse(address).process().unwrap_or_default().to_owned();
     let lost = view.nodes().iter().filter(|(_, record)| record.state == NodeState::Lost);
-    let former = lost.map(|(_, record)| &record.info.address).chain(known);
-    let mut servers: BTreeMap<_, _> = former.map(|address| (server(address), Absence::Former)).collect();
+    let mut servers: BTreeMap<_, _> = known.iter().map(|address| (server(address), Absence::Named)).collect();
+    servers.extend(lost.map(|(_, record)| (server(&record.info.address), Absence::Lost)));
     for (node, record) in view.nodes().iter().filter(|(_, record)| record.takes_part()) {
         let (at, silence) = (server(&record.info.address), member.report.silent_for(*node));
         if silence.map_or(record.info.roles.has(NodeRole::Metadata), |time| !time.is_zero()) {
             servers.insert(at, Absence::Member);
-        } else if servers.get(&at) == Some(&Absence::Former) {
+        } else if servers.get(&at) != Some(&Absence::Member) {
             servers.remove(&at);
         }
     }

@@ -9,6 +9,9 @@ use tokio::time::Instant;
 /// How long a founder without peers listens for an existing cluster. Members call a silent address at least every 4 s.
 const LISTEN: Duration = Duration::from_secs(5);
 
+/// How long it waits after a refused call, with room for a busy cluster to miss a turn.
+const QUIET: Duration = Duration::from_secs(10);
+
 /// What is known about an existing store.
 #[derive(Debug, Default)]
 pub(crate) struct Clearance {
@@ -36,7 +39,12 @@ impl Clearance {
         if let Some(why) = &self.veto {
             return Some(format!("the existing store: {why}"));
         }
-        let is_listening = self.listens_until.is_some_and(|until| Instant::now() < until);
+        let is_listening = Instant::now() < self.listens_until?;
+        if self.claims.since_refusal().is_some_and(|time| time < QUIET) {
+            let why = "refused calls to end: a cluster may expect a member here, so check this node's secret, certificate and \
+                       clock. For a separate store, use another --cluster-address, or none at its first start";
+            return Some(why.to_owned());
+        }
         is_listening
             .then(|| format!("{} s, in case a cluster expects a member at this address", LISTEN.as_secs()))
     }

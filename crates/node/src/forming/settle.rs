@@ -92,9 +92,10 @@ pub(crate) async fn settle(
         }
         let reason = match beginning {
             Beginning::Alone => {
-                suffice(1).map_err(SettleError::TooFew)?;
                 let objection = clearance.objection();
                 if objection.is_none() {
+                    // Only now: the code may be that of a cluster which is about to invite this node.
+                    suffice(1).map_err(SettleError::TooFew)?;
                     let members = vec![(own.node, own.address)];
                     founding.plan(Formation { cluster: new_cluster(random), members }).await?;
                     founding.begin().await?;
@@ -136,13 +137,13 @@ async fn form(
         Decision::Wait(reason) => return Ok(Some(reason)),
         Decision::Proceed => {}
         Decision::Plan { cluster, members } => {
+            if let (None, Some(objection)) = (cluster, clearance.objection()) {
+                return Ok(Some(objection));
+            }
             // It does not end, since a peer may come back with more disks.
             if let Err(why) = suffice(members.len()) {
                 waiting.warn(&format!("the cluster is not formed, because the erasure code {why}"));
                 return Ok(Some(format!("a restart with an --erasure that fits: {why}")));
-            }
-            if let (None, Some(objection)) = (cluster, clearance.objection()) {
-                return Ok(Some(objection));
             }
             let cluster = cluster.unwrap_or_else(|| new_cluster(random));
             founding.plan(Formation { cluster, members }).await?;

@@ -1,4 +1,4 @@
-//! Calls from a cluster that this node is not in. They prove the secret, so they show that this cluster counts on the node's address.
+//! Calls from a cluster that this node is not in. Those that prove the secret show that this cluster counts on the node's address.
 
 use esker_types::ClusterId;
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -8,13 +8,15 @@ use tokio::time::Instant;
 /// Members call a silent node every few seconds, so a cluster that has not called for this long has stopped or moved on.
 const LIFETIME: Duration = Duration::from_secs(30);
 
-/// The foreign clusters that called. Reading takes no lock until one has.
+/// The foreign clusters that called. Asking for a rival takes no lock until there is one.
 #[derive(Debug, Default)]
 pub struct Claims {
     /// Any call, while the node has no cluster.
     on_empty: OnceLock<ClusterId>,
     /// A call for a storage node, while this one is in another cluster.
     rival: OnceLock<Mutex<(ClusterId, Instant)>>,
+    /// The last caller with another secret, certificate or date.
+    refused: Mutex<Option<Instant>>,
 }
 
 impl Claims {
@@ -27,6 +29,15 @@ impl Claims {
     pub fn rival(&self) -> Option<ClusterId> {
         let (cluster, at) = *self.rival.get()?.lock().unwrap_or_else(PoisonError::into_inner);
         (at.elapsed() < LIFETIME).then_some(cluster)
+    }
+
+    /// The time since a caller failed to authenticate. Anybody can cause that, so it must never stop a store.
+    pub fn since_refusal(&self) -> Option<Duration> {
+        self.refused.lock().unwrap_or_else(PoisonError::into_inner).map(|at| at.elapsed())
+    }
+
+    pub(super) fn note_refusal(&self) {
+        *self.refused.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
     pub(super) fn note_on_empty(&self, cluster: ClusterId) {

@@ -106,8 +106,10 @@ impl Credential {
 /// # Errors
 /// Why not.
 pub(super) fn admit(own: &Identity, path: &str, headers: &HeaderMap) -> Result<CallerInfo, Refusal> {
-    let call = Credential::read(&own.secret, path, headers)?;
+    let call =
+        Credential::read(&own.secret, path, headers).inspect_err(|_| own.cluster.claims().note_refusal())?;
     if call.millis.abs_diff(own.clock.now().micros() / 1000) > SKEW_MILLIS_MAX {
+        own.cluster.claims().note_refusal();
         return Err(Refusal::Date);
     }
     note_claim(own, path, call);
@@ -132,7 +134,7 @@ fn note_claim(own: &Identity, path: &str, call: Credential) {
         (Some(ours), Some(theirs)) if ours != theirs && path.starts_with(STORAGE) => {
             own.cluster.claims().note_rival(theirs);
         }
-        // Pings end when the member is declared lost, but the cluster goes on asking who is at its address.
+        // Pings end when the member is removed, but the cluster may go on asking who is at its address.
         (Some(ours), Some(theirs)) if ours != theirs && own.cluster.claims().rival() == Some(theirs) => {
             own.cluster.claims().note_rival(theirs);
         }

@@ -5,7 +5,7 @@ use crate::transport::credential::Refusal;
 use crate::transport::plane::read_opening;
 use crate::transport::refusals::Refusals;
 use crate::transport::socket::Socket;
-use crate::transport::{Connection, NodeTls, Plane, PrefaceError, Switchboard};
+use crate::transport::{Claims, Connection, NodeTls, Plane, PrefaceError, Switchboard};
 use esker_tls::{HANDSHAKE_BYTE, MeetError};
 use futures::Stream;
 use std::io;
@@ -36,6 +36,7 @@ const REFUSED_PAUSE: Duration = Duration::from_millis(100);
 pub struct Listener {
     listener: TcpListener,
     tls: Option<NodeTls>,
+    claims: Arc<Claims>,
 }
 
 /// The connections that come, by plane.
@@ -53,13 +54,19 @@ impl Listener {
     /// # Errors
     /// The address is taken, or not one of this machine.
     pub async fn bind(address: SocketAddr) -> io::Result<Listener> {
-        Ok(Listener { listener: TcpListener::bind(address).await?, tls: None })
+        Ok(Listener { listener: TcpListener::bind(address).await?, tls: None, claims: Arc::default() })
     }
 
     /// The same socket, on which others now need TLS.
     #[must_use]
     pub fn secured(self, tls: NodeTls) -> Listener {
         Listener { tls: Some(tls), ..self }
+    }
+
+    /// The same socket, which notes refused handshakes in `claims`.
+    #[must_use]
+    pub fn reporting_to(self, claims: Arc<Claims>) -> Listener {
+        Listener { claims, ..self }
     }
 
     /// Where it listens.
@@ -83,7 +90,7 @@ impl Listener {
     }
 
     fn start_for(self, nodes: Nodes, stop: CancellationToken) {
-        let sorter = Sorter { nodes, tls: self.tls, refusals: Arc::default() };
+        let sorter = Sorter { nodes, tls: self.tls, claims: self.claims, refusals: Arc::default() };
         tokio::spawn(async move {
             tokio::select! {
                 () = accept(self.listener, sorter, stop.clone()) => {}
@@ -147,6 +154,7 @@ enum Nodes {
 struct Sorter {
     nodes: Nodes,
     tls: Option<NodeTls>,
+    claims: Arc<Claims>,
     refusals: Arc<Refusals>,
 }
 
@@ -169,6 +177,7 @@ impl Sorter {
         let (plane, disk, connection) = match timeout(PREFACE_TIMEOUT, self.open(stream, place)).await {
             Ok(Ok(opened)) => opened,
             Ok(Err(Dropped::Tls(error @ (MeetError::OtherSecret | MeetError::Certificate(_))))) => {
+                self.claims.note_refusal();
                 if self.refusals.is_news(source, Refusal::Token) {
                     tracing::warn!(?source, "refused a connection: {error}; further ones are not logged");
                 }

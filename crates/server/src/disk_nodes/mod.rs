@@ -82,7 +82,8 @@ impl DiskNodes {
         let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
         if surveys.iter().all(|survey| survey.node().is_none()) {
             esker_node::store_record::check_empty_start(settings, &*world.disk)?;
-            if settings.cluster.beginning == Beginning::Alone {
+            // A reachable server may be invited by a cluster that the code fits.
+            if endpoint.is_none() {
                 esker_node::first_code::check(&settings.cluster, surveys.len())
                     .map_err(StartError::Erasure)?;
             }
