@@ -6,10 +6,19 @@ use e2e::server::{binary, scratch_dir};
 use std::path::Path;
 use std::process::Command;
 
-/// As its user, and with the settings that come with it; then with the disks that they suggest.
+/// As its unit starts it, also after the data has vanished; then with the disks that its settings suggest.
 const TRY: &str = "
 dpkg --install /packages/*.deb
 runuser -u esker -- esker server --config /etc/esker/esker.toml --check-config
+unit() { sed -n s/^$1=//p /lib/systemd/system/esker.service; }
+serve() { exec timeout --foreground 60 setpriv --reuid $(unit User) --regid $(unit Group) --clear-groups env $(unit Environment) $(unit ExecStart); }
+(cd /var/lib && install -d -o esker -m $(unit StateDirectoryMode) $(unit StateDirectory))
+serve &
+timeout 60 sh -c 'until test -s /var/lib/esker-state/store && esker health --address 127.0.0.1:9001; do sleep 0.2; done'
+kill $!
+wait $!
+find /var/lib/esker -mindepth 1 -delete
+serve 2>&1 | grep 'says that this server has a store'
 install -d -o esker /mnt/d1 /mnt/d2 /mnt/d3 /mnt/d4
 sed -i -E 's/^data_dir = .*/allow_shared_device = true/; s/^#(disk|erasure) = /\\1 = /' /etc/esker/esker.toml
 runuser -u esker -- esker server --config /etc/esker/esker.toml &
