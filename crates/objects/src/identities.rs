@@ -343,48 +343,20 @@ fn unavailable(why: &'static str) -> S3Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use async_trait::async_trait;
     use esker_env::{SeededRandom, SystemClock};
-    use esker_index::outcome::Outcome;
-    use esker_index::query::{Answer, Query};
-    use esker_rpc::{Metadata, MetadataError, Proposal};
+    use esker_rpc::MetadataError;
+    use esker_rpc::testing::{Fault, FaultyMetadata, MemoryMetadata};
     use esker_types::ClusterId;
     use tokio_util::task::TaskTracker;
-
-    /// A metadata layer that this node has not reached yet.
-    struct Silent;
-
-    impl Silent {
-        fn error<T>() -> Result<T, MetadataError> {
-            Err(MetadataError::Unavailable("nobody answers".to_owned()))
-        }
-    }
-
-    #[async_trait]
-    impl Metadata for Silent {
-        async fn propose(&self, _: GroupId, _: Proposal) -> Result<Outcome, MetadataError> {
-            Silent::error()
-        }
-
-        async fn query(&self, _: GroupId, _: Query) -> Result<Answer, MetadataError> {
-            Silent::error()
-        }
-
-        fn leads(&self, _: GroupId) -> bool {
-            false
-        }
-
-        fn level(&self, _: GroupId) -> FormatLevel {
-            FormatLevel::One
-        }
-    }
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_has_heard_nobody_does_not_claim_that_there_are_no_users() {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let (random, tasks) = (Arc::new(SeededRandom::new(1)), TaskTracker::new());
         let patience = Duration::from_secs(1);
-        let metadata = MetadataClient::new(Arc::new(Silent), Arc::clone(&clock), random, tasks, patience);
+        let silent = FaultyMetadata::new(Arc::new(MemoryMetadata::new(Arc::clone(&clock))));
+        silent.set_all(&Fault::Refuse(MetadataError::Unavailable("nobody answers".to_owned())));
+        let metadata = MetadataClient::new(Arc::new(silent), Arc::clone(&clock), random, tasks, patience);
         let first = Account::first_of(ClusterId::from_bytes([1; 16]));
         let identities = Identities::new(first, metadata, clock, Arc::new(NoIdentityKey));
         identities.look_now().await;

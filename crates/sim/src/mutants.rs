@@ -9,7 +9,7 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, GetFeed, Query};
 use esker_index::records::{ShardRef, StripeRecord};
-use esker_rpc::testing::Delegate;
+use esker_rpc::testing::{Delegate, MetadataDelegate};
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, Proposer,
     PutHint, Storage, StorageError, StoredBlob, Unconfirmed,
@@ -107,9 +107,9 @@ pub struct StaleReads {
 }
 
 #[async_trait]
-impl Metadata for StaleReads {
-    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
-        self.metadata.propose(group, proposal).await
+impl MetadataDelegate for StaleReads {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
@@ -120,21 +120,17 @@ impl Metadata for StaleReads {
             _ => self.metadata.query(group, query).await,
         }
     }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
-    }
 }
 
 /// A metadata layer that holds no data, for the sweep.
 pub struct SweepHeld(pub Arc<dyn Metadata>);
 
 #[async_trait]
-impl Metadata for SweepHeld {
+impl MetadataDelegate for SweepHeld {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.0
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let condemns = matches!(proposal.body, CommandBody::Data(DataCommand::Condemn(_)));
         let outcome = self.0.propose(group, proposal).await?;
@@ -147,14 +143,6 @@ impl Metadata for SweepHeld {
             query => self.0.query(group, query).await,
         }
     }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.0.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.0.level(group)
-    }
 }
 
 /// A metadata layer that deletes the new shards of a refused change, although an earlier copy of it may have committed them.
@@ -166,7 +154,11 @@ pub struct DeleteRefusedShards {
 }
 
 #[async_trait]
-impl Metadata for DeleteRefusedShards {
+impl MetadataDelegate for DeleteRefusedShards {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let outcome = self.metadata.propose(group, proposal.clone()).await?;
         if let CommandBody::Erasure(ErasureCommand::SetStripes(set)) = proposal.body
@@ -179,18 +171,6 @@ impl Metadata for DeleteRefusedShards {
             let _ = self.blobs.delete(&shards).await;
         }
         Ok(outcome)
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.metadata.query(group, query).await
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
     }
 }
 
@@ -208,7 +188,11 @@ impl UncommittedStripes {
 }
 
 #[async_trait]
-impl Metadata for UncommittedStripes {
+impl MetadataDelegate for UncommittedStripes {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let CommandBody::Erasure(ErasureCommand::SetStripes(set)) = proposal.body else {
             return self.metadata.propose(group, proposal).await;
@@ -229,14 +213,6 @@ impl Metadata for UncommittedStripes {
         }
         Ok(answer)
     }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
-    }
 }
 
 /// A metadata layer that gets the readers out of the way of each trim.
@@ -248,7 +224,11 @@ pub struct SkipReaders {
 }
 
 #[async_trait]
-impl Metadata for SkipReaders {
+impl MetadataDelegate for SkipReaders {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         if let CommandBody::Feed(FeedCommand::TrimFeed(trim)) = proposal.body.unguarded() {
             let (bucket, change) = (trim.bucket, ReaderChange::Skip);
@@ -262,18 +242,6 @@ impl Metadata for SkipReaders {
         }
         self.metadata.propose(group, proposal).await
     }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.metadata.query(group, query).await
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
-    }
 }
 
 /// A metadata layer that drops part of what gateways propose.
@@ -285,7 +253,11 @@ pub struct Forgetful {
 }
 
 #[async_trait]
-impl Metadata for Forgetful {
+impl MetadataDelegate for Forgetful {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
+    }
+
     async fn propose(&self, group: GroupId, mut proposal: Proposal) -> Result<Outcome, MetadataError> {
         match (self.mutant, &mut proposal.body) {
             (Mutant::ForgetAuthors, CommandBody::Object(ObjectCommand::PutObject(put))) => {
@@ -305,25 +277,13 @@ impl Metadata for Forgetful {
                 start.spec.parameters = start.spec.parameters.replace(r#""sequence":""#, r#""sequence":"99"#);
             }
             (Mutant::ForgetRemovals, body @ CommandBody::Object(ObjectCommand::DeleteObject(_)))
-                if self.level(group) >= FormatLevel::Four =>
+                if self.inner().level(group) >= FormatLevel::Four =>
             {
                 *body = body.clone().with(Guard::WithoutTraces);
             }
             _ => {}
         }
         self.metadata.propose(group, proposal).await
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.metadata.query(group, query).await
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
     }
 }
 

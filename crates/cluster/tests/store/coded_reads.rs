@@ -1,6 +1,6 @@
 //! Reading coded blobs (erasure 17, 18).
 
-use crate::support::{CodedWorld, Fault, blob, content, record};
+use crate::support::{Call, CodedWorld, Fault, blob, content, outage, record};
 use bytes::Bytes;
 use esker_cluster::{Damage, ReadOptions, Undecided};
 use esker_rpc::{BlobInfo, BlobReader, BlobStore as _, LossStep, StorageError, StripePurpose};
@@ -93,16 +93,16 @@ async fn decoding_prefers_the_other_disks_of_this_process() {
     let world = CodedWorld::new().await;
     world.index.topology.change(|topology| topology.nodes.push(record(NodeId(9), NodeState::Active)));
     world.commit(blob(1), world.write_shards(info(), "2+2", 6));
-    world.node(6).down();
+    world.node(6).set_all(&outage());
     world.read(info(), 0, 0).await.unwrap();
-    assert_eq!([7, 8, 9].map(|node| world.node(node).asked("get")), [1, 0, 1]);
+    assert_eq!([7, 8, 9].map(|node| world.node(node).seen(Call::Get).begun), [1, 0, 1]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_lost_to_a_hedge_is_decoded_around_until_it_is_prompt_again() {
     let world = CodedWorld::new().await;
     world.code(info(), "4+2");
-    world.node(1).on_gets(Fault::Stall(0));
+    world.node(1).set(Call::Get, Fault::Stall(0));
     let begun = Instant::now();
     for _ in 0..3 {
         world.read(info(), 0, 0).await.unwrap();
@@ -120,7 +120,7 @@ async fn a_node_that_lost_to_a_hedge_is_decoded_around_until_it_is_prompt_again(
 async fn a_node_that_is_known_to_be_down_is_decoded_around() {
     let world = CodedWorld::new().await;
     world.code(info(), "4+2");
-    world.node(2).down();
+    world.node(2).set_all(&outage());
     for _ in 0..3 {
         world.read(info(), RUN, RUN + 4095).await.unwrap();
     }
@@ -132,12 +132,12 @@ async fn shards_that_fail_at_any_byte_are_replaced_without_a_seam() {
     let faults = [0, 1000, 64_000]
         .into_iter()
         .flat_map(|at| [Fault::Fail(at, unavailable()), Fault::Fail(at, corrupt()), Fault::Short(at + 7)])
-        .chain([Fault::Long]);
+        .chain([Fault::Long, Fault::ExtraPiece]);
     for fault in faults {
         let world = CodedWorld::new().await;
         world.code(info(), "4+2");
-        world.node(2).on_gets(fault.clone());
-        world.node(5).on_gets(Fault::Short(20_500));
+        world.node(2).set(Call::Get, fault.clone());
+        world.node(5).set(Call::Get, Fault::Short(20_500));
         let begun = Instant::now();
         assert_eq!(world.read(info(), 7, 2 * RUN + 7).await, Ok(()), "{fault:?}");
         assert_eq!((begun.elapsed(), world.lookups()), (Duration::ZERO, 1), "{fault:?}");
@@ -151,9 +151,9 @@ async fn while_a_paused_client_has_the_memory_for_decoding_others_decode_block_b
         (CodedWorld::reading_with(options).await, BlobInfo { blob: blob(1), length: 4 * run });
     world.remove(&world.code(info, "4+2").shards[0]);
     let calls = async || {
-        let before = world.node(3).asked("get");
+        let before = world.node(3).seen(Call::Get).begun;
         world.read(info, 7, run - 1).await.unwrap();
-        world.node(3).asked("get") - before
+        world.node(3).seen(Call::Get).begun - before
     };
     assert_eq!(calls().await, 1);
     let paused = world.open(info).await;
@@ -172,7 +172,7 @@ async fn decoding_block_by_block_survives_shards_that_fail_or_stall() {
             let options = ReadOptions { decode_ahead_bytes, ..ReadOptions::default() };
             let world = CodedWorld::reading_with(options).await;
             world.code(info, "4+2");
-            [1, 4].into_iter().for_each(|node| world.node(node).on_gets(fault.clone()));
+            [1, 4].into_iter().for_each(|node| world.node(node).set(Call::Get, fault.clone()));
             assert_eq!(world.read(info, 65_535, info.length - 1).await, Ok(()), "{fault:?}");
         }
     }
@@ -183,7 +183,7 @@ async fn slow_shards_are_hedged() {
     for (stalled, at, hedges) in [(&[1][..], 0, 1), (&[1], 30_000, 1), (&[1, 3], 0, 2)] {
         let world = CodedWorld::new().await;
         world.code(info(), "4+2");
-        stalled.iter().for_each(|node| world.node(*node).on_gets(Fault::Stall(at)));
+        stalled.iter().for_each(|node| world.node(*node).set(Call::Get, Fault::Stall(at)));
         let begun = Instant::now();
         world.read(info(), 0, RUN - 1).await.unwrap();
         assert_eq!(begun.elapsed(), hedges * Duration::from_millis(100), "{stalled:?} at {at}");
@@ -194,8 +194,8 @@ async fn slow_shards_are_hedged() {
 async fn a_slow_shard_is_still_used_when_the_others_fail() {
     let world = CodedWorld::new().await;
     world.code(info(), "2+1");
-    world.node(1).on_gets(Fault::Trickle(Duration::from_millis(300)));
-    world.node(3).on_gets(Fault::Fail(3000, unavailable()));
+    world.node(1).set(Call::Get, Fault::Trickle(Duration::from_millis(300)));
+    world.node(3).set(Call::Get, Fault::Fail(3000, unavailable()));
     assert_eq!((world.read(info(), 0, 9999).await, world.lookups()), (Ok(()), 1));
 }
 
@@ -207,7 +207,7 @@ async fn a_blob_is_not_lost_while_a_node_or_the_index_is_silent() {
     let is_unavailable = async || matches!(world.read_all(info()).await, Err(StorageError::Unavailable(_)));
     let failing = Fault::Refuse(StorageError::Failed("injected".to_owned()));
     for (node, fault) in [(4, Fault::Stall(0)), (6, Fault::Stall(0)), (6, failing.clone()), (8, failing)] {
-        world.node(node).on_gets(fault);
+        world.node(node).set(Call::Get, fault);
         assert!(is_unavailable().await, "node {node}");
         world.node(node).heal();
     }
@@ -215,7 +215,7 @@ async fn a_blob_is_not_lost_while_a_node_or_the_index_is_silent() {
     assert!(is_unavailable().await);
     world.index.hangs.store(false, Ordering::Relaxed);
 
-    world.node(6).down();
+    world.node(6).set_all(&outage());
     world.index.topology.change(|topology| topology.nodes[5].1.state = NodeState::Lost);
     world.loss_check.views.refresh().await.unwrap();
     assert!(matches!(world.read_all(info()).await, Err(StorageError::Corrupt(_))));
@@ -229,7 +229,7 @@ async fn a_read_that_needs_nodes_which_are_known_to_be_down_fails_before_its_fir
     world.code(info(), "4+2");
     let open = async || world.store.get(info(), ByteRange::whole(LENGTH as u64).unwrap()).await.map(drop);
     for node in [4, 5, 6] {
-        world.node(node).down();
+        world.node(node).set_all(&outage());
         world.loss_check.nodes.health().failed(NodeId(node));
     }
     assert!(matches!(open().await, Err(StorageError::Unavailable(_))));
@@ -273,7 +273,7 @@ async fn a_read_follows_shards_that_are_recoded_onto_a_new_node() {
 async fn a_read_continues_from_shards_when_the_replicas_are_deleted() {
     for world in [CodedWorld::new().await, CodedWorld::unaware().await] {
         world.replicate(info());
-        world.node(7).on_gets(Fault::Fail(100_000, StorageError::NotFound));
+        world.node(7).set(Call::Get, Fault::Fail(100_000, StorageError::NotFound));
         let mut reader = world.open(info()).await;
         let first = reader.try_next().await.unwrap().unwrap();
         world.code(info(), "4+2");
@@ -290,7 +290,7 @@ async fn a_hanging_replica_does_not_hide_that_the_blob_was_coded() {
     world.read(info(), 0, 0).await.unwrap();
     world.code(info(), "4+2");
     world.node(7).remove(blob(1));
-    world.node(8).on_gets(Fault::Stall(0));
+    world.node(8).set(Call::Get, Fault::Stall(0));
     let begun = Instant::now();
     assert_eq!((world.read_all(info()).await, begun.elapsed()), (Ok(()), Duration::from_secs(2)));
 }
@@ -311,7 +311,7 @@ async fn a_stale_row_does_not_keep_reads_degraded() {
     assert_eq!(world.reports(), [Damage { node: NodeId(1), blob: old.blob() }]);
 
     // A dead node reports no miss, so the row has to expire.
-    world.node(4).down();
+    world.node(4).set_all(&outage());
     stripe.shards[0] = world.write_shards(info(), "2+1", 5).shards[0];
     world.index.rows.lock().unwrap().insert(blob(1), stripe);
     advance(Duration::from_secs(61)).await;
@@ -349,7 +349,7 @@ async fn a_slow_lookup_still_serves_the_following_blobs() {
 #[tokio::test(start_paused = true)]
 async fn unreachable_replicas_cost_a_query_only_once_coding_was_on() {
     let world = CodedWorld::unaware().await;
-    [7, 8].into_iter().for_each(|node| world.node(node).down());
+    [7, 8].into_iter().for_each(|node| world.node(node).set_all(&outage()));
     assert_eq!((world.read_all(info()).await, world.lookups()), (Err(unavailable()), 0));
 
     // The read begins with a view that does not know of this.
@@ -385,7 +385,7 @@ async fn failing_disks_are_no_verdict_on_a_blob_whose_row_is_unknown() {
     world.code(info(), "4+2");
     world.index.hangs.store(true, Ordering::Relaxed);
     for node in 1..=8 {
-        world.node(node).on_gets(Fault::Refuse(StorageError::Failed("injected".to_owned())));
+        world.node(node).set(Call::Get, Fault::Refuse(StorageError::Failed("injected".to_owned())));
     }
     assert!(matches!(world.read_all(info()).await, Err(StorageError::Unavailable(_))));
 }
@@ -396,7 +396,7 @@ async fn recovery_joins_the_right_shards_and_has_the_wrong_ones_rebuilt() {
     let stripe = world.code(info(), "4+2");
     let spoil = |world: &CodedWorld, number: usize| {
         let (shard, node) = (stripe.shards[number].blob(), world.node(number as u64 + 1));
-        let mut bytes = node.has(shard).unwrap().to_vec();
+        let mut bytes = node.stored(shard).unwrap().to_vec();
         bytes[5] ^= 1;
         node.insert(shard, bytes.into());
     };
@@ -406,14 +406,14 @@ async fn recovery_joins_the_right_shards_and_has_the_wrong_ones_rebuilt() {
     };
     spoil(&world, 0);
     spoil(&world, 4);
-    world.node(6).down();
+    world.node(6).set_all(&outage());
     assert!(matches!(recover(&world).await, Err(StorageError::Unavailable(_))));
     world.node(6).heal();
     assert_eq!(recover(&world).await, Ok(LENGTH));
     let tasks = world.tasks.wait_for(|tasks| !tasks.is_empty()).await.unwrap().clone();
     let [task] = &tasks[..] else { panic!("{tasks:?}") };
     assert_eq!((&task.seen, &task.replace[..], task.purpose), (&stripe, &[0, 4][..], StripePurpose::Repair));
-    assert!((1..=8).all(|node| world.node(node).asked("delete") == 0));
+    assert!((1..=8).all(|node| world.node(node).seen(Call::Delete).begun == 0));
 
     spoil(&world, 1);
     assert!(matches!(recover(&world).await, Err(StorageError::Corrupt(_))));
@@ -431,7 +431,7 @@ async fn a_blob_with_k_intact_shards_is_never_lost() {
         world.remove(&stripe.shards[5]);
         assert_eq!(lost().await.unwrap(), [blob(1), blob(2)]);
 
-        world.node(6).down();
+        world.node(6).set_all(&outage());
         assert!(matches!(lost().await, Err(Undecided::Node(NodeId(6), _))));
         world.node(6).heal();
         // The shards move after the check has read their row.

@@ -1,6 +1,6 @@
 //! Coding on arrival: when a blob becomes a stripe, and how it falls back to replicas (erasure 31 to 34).
 
-use crate::support::{ArrivalWorld, Fault, blob, content, expecting, upload};
+use crate::support::{ArrivalWorld, Call, Fault, blob, content, expecting, upload};
 use esker_cluster::ErasureMemory;
 use esker_rpc::{
     BlobBody, BlobStore as _, BodyAborted, DiskCondition, DiskUsage, PutHint, StorageError, StorageUsage,
@@ -75,21 +75,21 @@ async fn no_shard_is_written_with_coding_off_or_below_format_level_5() {
     {
         let world = ArrivalWorld::with(3, mode, ErasureMemory::default(), level).await;
         assert_eq!(code(&world.put(blob(1), MIB).await), None);
-        assert!(world.shards().await.is_empty());
+        assert!(world.shards().is_empty());
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_dies_in_mid_blob_makes_it_replicas_and_is_used_again_once_it_answers() {
     let world = ArrivalWorld::new(3, "2+1").await;
-    world.node(3).on_puts(Fault::Fail(300 * KIB, StorageError::Unavailable("reset".to_owned())));
+    world.node(3).set(Call::Put, Fault::Fail(300 * KIB, StorageError::Unavailable("reset".to_owned())));
     let stored = world.put(blob(1), LENGTH).await;
     assert_eq!((code(&stored), stored.late), (None, vec![NodeId(3)]));
     let garbage = world.garbage().await;
-    assert!(garbage.len() == 3 && garbage.is_superset(&world.shards().await));
+    assert!(garbage.len() == 3 && garbage.is_superset(&world.shards()));
 
     assert_eq!(code(&world.put(blob(2), LENGTH).await), None);
-    assert_eq!((world.node(3).asked("put_shard"), world.memory.used_bytes()), (1, 0));
+    assert_eq!((world.node(3).seen(Call::PutShard).begun, world.memory.used_bytes()), (1, 0));
     world.node(3).heal();
     pause(1).await;
     assert_eq!(code(&world.put(blob(3), LENGTH).await), None, "it is only pinged");
@@ -100,26 +100,26 @@ async fn a_node_that_dies_in_mid_blob_makes_it_replicas_and_is_used_again_once_i
 #[tokio::test(start_paused = true)]
 async fn a_hanging_disk_delays_few_blobs_although_its_node_answers() {
     let world = ArrivalWorld::new(3, "2+1").await;
-    world.node(2).on_puts(Fault::Stall(usize::MAX));
+    world.node(2).set(Call::Put, Fault::Stall(usize::MAX));
     let began = Instant::now();
     assert_eq!(code(&world.put(blob(1), MIB).await), None);
     assert_eq!(began.elapsed().as_secs(), 2);
-    let (garbage, stored) = (world.garbage().await, world.shards().await);
+    let (garbage, stored) = (world.garbage().await, world.shards());
     assert!((garbage.len(), stored.len()) == (3, 2) && garbage.is_superset(&stored));
 
     for number in 2..60 {
         pause(1).await;
         assert_eq!(code(&world.put(blob(number), 256 * KIB).await), None);
     }
-    assert!(world.node(2).asked("put_shard") <= 5);
+    assert!(world.node(2).seen(Call::PutShard).begun <= 5);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stuck_disk_of_this_process_keeps_none_of_the_pool() {
     let world = ArrivalWorld::new(3, "2+1").await;
-    world.node(2).on_puts(Fault::Stuck);
+    world.node(2).set(Call::Put, Fault::Stuck);
     assert_eq!(code(&world.put(blob(1), LENGTH).await), None);
-    assert_eq!((world.node(2).asked("put_shard"), world.memory.used_bytes()), (1, 0));
+    assert_eq!((world.node(2).seen(Call::PutShard).begun, world.memory.used_bytes()), (1, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -129,14 +129,14 @@ async fn a_node_is_not_drawn_while_its_pings_say_that_it_is_full() {
         let disks = vec![DiskUsage { condition, ..DiskUsage::default() }];
         world.clients.note_ping(NodeId(3), &Ok(StorageUsage { disks, ..StorageUsage::default() }));
         world.put(blob(number), MIB).await;
-        assert_eq!(world.node(3).asked("put_shard"), shards);
+        assert_eq!(world.node(3).seen(Call::PutShard).begun, shards);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_is_less_than_two_seconds_behind_is_waited_for() {
     let world = ArrivalWorld::new(3, "2+1").await;
-    world.node(2).on_puts(Fault::Stall(usize::MAX));
+    world.node(2).set(Call::Put, Fault::Stall(usize::MAX));
     let (stored, ()) = tokio::join!(world.put(blob(1), MIB), async {
         pause(1).await;
         world.node(2).release();
@@ -147,7 +147,7 @@ async fn a_shard_that_is_less_than_two_seconds_behind_is_waited_for() {
 #[tokio::test(start_paused = true)]
 async fn a_stripe_with_fewer_than_k_shards_is_given_up_after_the_stall() {
     let world = ArrivalWorld::new(5, "4+1").await;
-    [4, 5].into_iter().for_each(|node| world.node(node).on_puts(Fault::Stall(0)));
+    [4, 5].into_iter().for_each(|node| world.node(node).set(Call::Put, Fault::Stall(0)));
     let began = Instant::now();
     assert_eq!(code(&world.put(blob(1), MIB).await), None);
     assert_eq!((began.elapsed().as_secs(), world.garbage().await.len()), (10, 5));
@@ -156,20 +156,20 @@ async fn a_stripe_with_fewer_than_k_shards_is_given_up_after_the_stall() {
 #[tokio::test(start_paused = true)]
 async fn stripes_go_around_a_full_node() {
     let world = ArrivalWorld::new(4, "2+1").await;
-    world.node(4).on_puts(Fault::Refuse(StorageError::Full));
+    world.node(4).set(Call::Put, Fault::Refuse(StorageError::Full));
     let mut replicated = 0;
     for number in 1..20 {
         replicated += usize::from(world.put(blob(number), 256 * KIB).await.stripe.is_none());
     }
-    assert_eq!((replicated, world.node(4).asked("put_shard")), (1, 1));
+    assert_eq!((replicated, world.node(4).seen(Call::PutShard).begun), (1, 1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_dropped_put_discards_its_shards() {
     let world = ArrivalWorld::new(3, "2+1").await;
-    world.node(2).on_puts(Fault::Stall(0));
+    world.node(2).set(Call::Put, Fault::Stall(0));
     timeout(Duration::from_secs(1), world.put(blob(1), MIB)).await.expect_err("it waits for node 2");
-    let (garbage, stored) = (world.garbage().await, world.shards().await);
+    let (garbage, stored) = (world.garbage().await, world.shards());
     assert!((garbage.len(), stored.len()) == (3, 2) && garbage.is_superset(&stored));
     assert_eq!(world.memory.used_bytes(), 0);
 }
@@ -179,7 +179,7 @@ async fn an_aborted_body_reaches_no_node() {
     let world = ArrivalWorld::new(3, "2+1").await;
     let body = upload(&content(blob(1), LENGTH)).chain(stream::iter([Err(BodyAborted)])).boxed();
     assert_eq!(world.store.put(blob(1), PutHint::default(), body).await, Err(StorageError::Aborted));
-    assert_eq!(world.node(1).asked("put") + world.node(1).asked("put_shard"), 0);
+    assert_eq!(world.node(1).seen(Call::Put).begun + world.node(1).seen(Call::PutShard).begun, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -204,7 +204,7 @@ async fn an_upload_waits_for_memory_in_vain_only_once() {
     let memory = ErasureMemory::new(4 << 20);
     let busy = ArrivalWorld::with(3, "2+1", memory.clone(), FormatLevel::Five).await;
     let world = ArrivalWorld::with(3, "2+1", memory, FormatLevel::Five).await;
-    (1..=3).for_each(|node| busy.node(node).on_puts(Fault::Stall(0)));
+    (1..=3).for_each(|node| busy.node(node).set(Call::Put, Fault::Stall(0)));
     let hint = expecting(LENGTH);
     tokio::join!(busy.put(blob(1), LENGTH), async {
         pause(1).await;
@@ -246,7 +246,7 @@ async fn reading_back_notices_a_missing_or_wrong_shard() {
     assert_eq!(world.store.confirm(blob(1), &record).await, Ok(()));
     let parity = record.shards[2];
     let node = world.node(parity.node.0);
-    let mut bytes = node.has(parity.blob()).unwrap().to_vec();
+    let mut bytes = node.stored(parity.blob()).unwrap().to_vec();
     bytes[9] ^= 1;
     node.insert(parity.blob(), bytes.into());
     assert!(matches!(world.store.confirm(blob(1), &record).await, Err(StorageError::Corrupt(_))));

@@ -1,6 +1,6 @@
 //! Deleting blobs on the nodes that they belong on (scale 18).
 
-use crate::support::{Fault, World, blob, record, state};
+use crate::support::{Call, Fault, World, blob, record, state};
 use esker_cluster::HealthOptions;
 use esker_rpc::{BlobStore as _, StorageError};
 use esker_types::{BlobId, DataId, GroupId, NodeId, NodeInfo, NodeRole, NodeRoles, NodeState};
@@ -18,7 +18,7 @@ async fn delete(world: &World, blobs: &[BlobId]) -> Vec<u64> {
 }
 
 fn asked(world: &World, nodes: u64) -> Vec<usize> {
-    (1..=nodes).map(|node| world.node(node).asked("delete")).collect()
+    (1..=nodes).map(|node| world.node(node).seen(Call::Delete).begun).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -29,7 +29,7 @@ async fn only_the_replicas_and_the_target_are_told() {
     }
     assert_eq!(delete(&world, &blobs(0..2500)).await, [0; 0]);
     for node in 1..=3 {
-        assert!(blobs(0..2500).into_iter().all(|blob| world.node(node).has(blob).is_none()));
+        assert!(blobs(0..2500).into_iter().all(|blob| world.node(node).stored(blob).is_none()));
     }
     assert_eq!(delete(&world, &[]).await, [0; 0]);
     assert_eq!(asked(&world, 4), [3, 3, 3, 0], "in batches");
@@ -41,22 +41,22 @@ async fn a_node_that_does_not_confirm_is_named_and_then_left_alone_for_a_while()
     for (asked, fault) in
         [(1, Fault::Refuse(StorageError::Failed("injected".to_owned()))), (2, Fault::Stall(0))]
     {
-        world.node(2).on_deletes(fault);
+        world.node(2).set(Call::Delete, fault);
         for again in ["the first time", "a node that has just failed is left alone"] {
             assert_eq!(delete(&world, &blobs(0..10)).await, [2]);
-            assert_eq!(world.node(2).asked("delete"), asked, "{again}");
+            assert_eq!(world.node(2).seen(Call::Delete).begun, asked, "{again}");
         }
         tokio::time::advance(HealthOptions::default().pause_max).await;
     }
     world.node(2).heal();
     assert_eq!(delete(&world, &blobs(0..10)).await, [0; 0]);
-    assert_eq!(*world.node(2).deletions.lock().unwrap(), blobs(0..10));
+    assert_eq!(world.node(2).deletions(), blobs(0..10));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stalled_node_does_not_hold_up_a_deletion_without_end() {
     let world = World::new(3).await;
-    world.node(3).on_deletes(Fault::Stall(0));
+    world.node(3).set(Call::Delete, Fault::Stall(0));
     let begun = tokio::time::Instant::now();
     assert_eq!(delete(&world, &blobs(0..10)).await, [3]);
     assert_eq!(begun.elapsed(), Duration::from_secs(30));

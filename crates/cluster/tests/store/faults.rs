@@ -1,6 +1,6 @@
 //! Random faults: what was acknowledged can be read, and what is read is right.
 
-use crate::support::{Fault, World, blob, content};
+use crate::support::{Call, Fault, World, blob, content};
 use esker_rpc::StorageError;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
@@ -29,6 +29,7 @@ fn any_fault() -> impl Strategy<Value = Fault> {
         (1..2000u64).prop_map(|millis| Fault::Trickle(Duration::from_millis(millis))),
         at().prop_map(Fault::Short),
         Just(Fault::Long),
+        Just(Fault::ExtraPiece),
     ]
 }
 
@@ -60,7 +61,7 @@ async fn play(nodes: u64, rounds: Vec<Round>, minority: bool) -> Result<(), Test
     let world = World::new(nodes).await;
     let mut acknowledged = Vec::new();
     for (number, (puts, gets)) in (1..).zip(rounds) {
-        puts.iter().for_each(|(node, fault)| world.node(*node).on_puts(fault.clone()));
+        puts.iter().for_each(|(node, fault)| world.node(*node).set(Call::Put, fault.clone()));
         let stored = world.put(blob(number), LENGTH).await;
         prop_assert!(stored.is_ok() || !minority, "{:?} with {:?}", stored, puts);
         if let Ok(stored) = stored {
@@ -77,7 +78,7 @@ async fn play(nodes: u64, rounds: Vec<Round>, minority: bool) -> Result<(), Test
             acknowledged.push(number);
         }
         world.nodes.iter().for_each(|node| node.heal());
-        gets.iter().for_each(|(node, fault)| world.node(*node).on_gets(fault.clone()));
+        gets.iter().for_each(|(node, fault)| world.node(*node).set(Call::Get, fault.clone()));
         for number in 1..=number {
             let bytes = world.read(blob(number), 5, LENGTH - 5).await;
             match bytes {

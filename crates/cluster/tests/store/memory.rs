@@ -1,6 +1,6 @@
 //! How much of a blob is in memory while it is stored.
 
-use crate::support::{Fault, World, blob, state};
+use crate::support::{Call, Fault, World, blob, state};
 use bytes::Bytes;
 use esker_cluster::StoreOptions;
 use esker_rpc::{BlobBody, BlobStore as _, PutHint};
@@ -60,7 +60,7 @@ const BOUND: usize = KEPT_BYTES + (2 + 3) * PIECE_BYTES;
 #[tokio::test(start_paused = true)]
 async fn a_stalled_replica_does_not_make_the_blob_pile_up() {
     let world = world();
-    world.node(3).on_puts(Fault::Stall(10 * PIECE_BYTES));
+    world.node(3).set(Call::Put, Fault::Stall(10 * PIECE_BYTES));
     let meter = Arc::new(Meter::default());
     let stored = world.store.put(blob(1), PutHint::default(), metered(&meter)).await.expect("a quorum");
     assert_eq!((stored.length, stored.late.len()), ((PIECES * PIECE_BYTES) as u64, 1));
@@ -72,8 +72,8 @@ async fn a_stalled_replica_does_not_make_the_blob_pile_up() {
 #[tokio::test(start_paused = true)]
 async fn no_more_is_taken_from_the_body_than_the_replicas_take() {
     let world = world();
-    world.node(2).on_puts(Fault::Stall(10 * PIECE_BYTES));
-    world.node(3).on_puts(Fault::Stall(10 * PIECE_BYTES));
+    world.node(2).set(Call::Put, Fault::Stall(10 * PIECE_BYTES));
+    world.node(3).set(Call::Put, Fault::Stall(10 * PIECE_BYTES));
     let meter = Arc::new(Meter::default());
     world.store.put(blob(1), PutHint::default(), metered(&meter)).await.expect_err("no quorum");
     let made = meter.made.load(Ordering::SeqCst);

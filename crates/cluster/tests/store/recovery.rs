@@ -1,6 +1,6 @@
 //! Replicas that only their reader knows to be wrong.
 
-use crate::support::{World, blob, content, state};
+use crate::support::{Call, World, blob, content, outage, state};
 use bytes::Bytes;
 use esker_rpc::{BlobStore as _, StorageError};
 
@@ -18,14 +18,14 @@ fn damage(world: &World) {
 }
 
 fn deletions(world: &World) -> [usize; 3] {
-    [1, 2, 3].map(|node| world.node(node).asked("delete"))
+    [1, 2, 3].map(|node| world.node(node).seen(Call::Delete).begun)
 }
 
 #[tokio::test(start_paused = true)]
 async fn wrong_replicas_are_replaced_only_once_a_right_one_was_read() {
     let world = World::new(3).await;
     damage(&world);
-    world.node(3).down();
+    world.node(3).set_all(&outage());
     assert!(matches!(recover(&world).await, Err(StorageError::Unavailable(_))));
     world.node(3).heal();
     world.node(3).remove(blob(1));

@@ -1,6 +1,6 @@
 //! Storing a blob on its replicas.
 
-use crate::support::{Fault, World, blob, body, content, state};
+use crate::support::{Call, Fault, World, blob, body, content, outage, state};
 use bytes::Bytes;
 use esker_cluster::StoreOptions;
 use esker_rpc::{BlobStore as _, BodyAborted, PutHint, StorageError, StoredBlob};
@@ -42,7 +42,7 @@ async fn a_replica_that_fails_is_late_and_costs_no_time() {
         Fault::Short(5),
     ] {
         let world = World::new(3).await;
-        world.node(2).on_puts(fault);
+        world.node(2).set(Call::Put, fault);
         let begun = Instant::now();
         assert_eq!(world.put(blob(1), LENGTH).await, stored(&[2]));
         assert_eq!(begun.elapsed(), Duration::ZERO);
@@ -53,18 +53,18 @@ async fn a_replica_that_fails_is_late_and_costs_no_time() {
 #[tokio::test(start_paused = true)]
 async fn a_replica_that_takes_no_bytes_is_given_up_after_a_moment() {
     let world = World::new(3).await;
-    world.node(3).on_puts(Fault::Stall(2000));
+    world.node(3).set(Call::Put, Fault::Stall(2000));
     let begun = Instant::now();
     assert_eq!(world.put(blob(1), LENGTH).await, stored(&[3]));
     assert_eq!(begun.elapsed(), Duration::from_millis(500));
-    world.node(3).ended.subscribe().wait_for(|(ended, _)| *ended == 1).await.unwrap();
+    world.node(3).until_seen(Call::Put, |seen| seen.ended == 1).await;
     assert_eq!(world.holders(blob(1), LENGTH), [1, 2]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_replica_that_trickles_does_not_set_the_pace() {
     let world = World::new(3).await;
-    world.node(3).on_puts(Fault::Trickle(Duration::from_millis(400)));
+    world.node(3).set(Call::Put, Fault::Trickle(Duration::from_millis(400)));
     let begun = Instant::now();
     assert_eq!(world.put(blob(1), 100_000).await, stored_of(100_000, &[3]));
     assert!(begun.elapsed() <= Duration::from_millis(2_500), "{:?}", begun.elapsed());
@@ -74,7 +74,7 @@ async fn a_replica_that_trickles_does_not_set_the_pace() {
 async fn a_cluster_that_trickles_as_a_whole_is_waited_for() {
     let world = World::new(3).await;
     for node in [1, 2, 3] {
-        world.node(node).on_puts(Fault::Trickle(Duration::from_millis(900)));
+        world.node(node).set(Call::Put, Fault::Trickle(Duration::from_millis(900)));
     }
     assert_eq!(world.put(blob(1), LENGTH).await, stored(&[]));
 }
@@ -82,30 +82,30 @@ async fn a_cluster_that_trickles_as_a_whole_is_waited_for() {
 #[tokio::test(start_paused = true)]
 async fn a_replica_that_syncs_late_is_late_and_still_gets_the_blob() {
     let world = World::new(3).await;
-    world.node(3).on_puts(Fault::Stall(LENGTH + 1));
+    world.node(3).set(Call::Put, Fault::Stall(LENGTH + 1));
     let begun = Instant::now();
     assert_eq!(world.put(blob(1), LENGTH).await, stored(&[3]));
     assert_eq!(begun.elapsed(), Duration::from_millis(100));
     assert_eq!(world.holders(blob(1), LENGTH), [1, 2]);
     world.node(3).release();
-    world.node(3).ended.subscribe().wait_for(|(ended, _)| *ended == 1).await.unwrap();
+    world.node(3).until_seen(Call::Put, |seen| seen.ended == 1).await;
     assert_eq!(world.holders(blob(1), LENGTH), [1, 2, 3]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn late_replicas_are_not_waited_for_without_end() {
     let world = World::new(3).await;
-    world.node(3).on_puts(Fault::Stall(LENGTH + 1));
+    world.node(3).set(Call::Put, Fault::Stall(LENGTH + 1));
     assert_eq!(world.put(blob(1), LENGTH).await, stored(&[3]));
     let begun = Instant::now();
-    world.node(3).ended.subscribe().wait_for(|(ended, _)| *ended == 1).await.unwrap();
+    world.node(3).until_seen(Call::Put, |seen| seen.ended == 1).await;
     assert_eq!(begun.elapsed().as_secs(), 10);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_is_known_to_be_away_costs_no_time() {
     let world = World::new(3).await;
-    world.node(3).on_puts(Fault::Stall(2000));
+    world.node(3).set(Call::Put, Fault::Stall(2000));
     assert_eq!(world.put(blob(1), LENGTH).await, stored(&[3]));
     for number in 2..10 {
         let begun = Instant::now();
@@ -122,11 +122,11 @@ async fn a_node_that_is_known_to_be_away_costs_no_time() {
 #[tokio::test(start_paused = true)]
 async fn without_a_write_quorum_a_put_fails_at_once() {
     let world = World::new(3).await;
-    world.node(1).on_puts(Fault::Refuse(StorageError::Full));
-    world.node(2).down();
+    world.node(1).set(Call::Put, Fault::Refuse(StorageError::Full));
+    world.node(2).set_all(&outage());
     let begun = Instant::now();
     assert_eq!(world.put(blob(1), LENGTH).await, Err(StorageError::Full));
-    world.node(1).down();
+    world.node(1).set_all(&outage());
     assert_eq!(world.put(blob(1), LENGTH).await, Err(unavailable()));
     assert_eq!(begun.elapsed(), Duration::ZERO);
 }
@@ -136,7 +136,7 @@ async fn a_put_whose_write_quorum_stalls_fails_in_the_end() {
     for stall_at in [0, 2000, LENGTH + 1] {
         let world = World::new(3).await;
         for node in [2, 3] {
-            world.node(node).on_puts(Fault::Stall(stall_at));
+            world.node(node).set(Call::Put, Fault::Stall(stall_at));
         }
         let begun = Instant::now();
         let result = world.put(blob(1), LENGTH).await;
@@ -152,7 +152,7 @@ async fn a_sender_that_gives_up_leaves_nothing() {
     let aborted = body(&bytes).chain(stream::iter([Err(BodyAborted)])).boxed();
     assert_eq!(world.store.put(blob(1), PutHint::default(), aborted).await, Err(StorageError::Aborted));
     for node in [1, 2, 3] {
-        world.node(node).ended.subscribe().wait_for(|(ended, _)| *ended == 1).await.unwrap();
+        world.node(node).until_seen(Call::Put, |seen| seen.ended == 1).await;
     }
     assert!(world.holders(blob(1), LENGTH).is_empty());
 }
@@ -165,8 +165,8 @@ async fn a_put_that_is_dropped_leaves_nothing() {
     assert!(put.as_mut().now_or_never().is_none());
     drop(put);
     for node in [1, 2, 3] {
-        world.node(node).ended.subscribe().wait_for(|(ended, _)| *ended == 1).await.unwrap();
-        assert_eq!(world.node(node).has(blob(1)), None);
+        world.node(node).until_seen(Call::Put, |seen| seen.ended == 1).await;
+        assert_eq!(world.node(node).stored(blob(1)), None);
     }
 }
 
@@ -208,7 +208,7 @@ async fn a_blob_of_which_too_much_is_gone_fails_once_and_only_once() {
     world.views.refresh().await.unwrap();
     // The nodes find out in the middle of the put.
     for node in [1, 2, 3] {
-        world.node(node).on_puts(Fault::Fail(length / 2, StorageError::Stale(PlacementEpoch(2))));
+        world.node(node).set(Call::Put, Fault::Fail(length / 2, StorageError::Stale(PlacementEpoch(2))));
     }
     world.topology.change(|topology| topology.placements = vec![state(0, 2, &[1, 2, 3], &[])]);
     assert_eq!(world.put(blob(1), length).await, Err(StorageError::Stale(PlacementEpoch(2))));
@@ -239,13 +239,13 @@ async fn while_a_group_moves_both_sets_must_have_a_majority() {
     assert_eq!(world.put(blob(1), LENGTH).await, stored(&[]));
     assert_eq!(world.holders(blob(1), LENGTH), [1, 2, 3, 4, 5]);
 
-    world.node(1).down();
-    world.node(4).down();
+    world.node(1).set_all(&outage());
+    world.node(4).set_all(&outage());
     assert_eq!(world.put(blob(2), LENGTH).await, stored(&[1, 4]), "1 stays if the move is taken back");
 
     for majority in [[1, 2], [4, 5], [3, 4], [1, 3]] {
         let world = World::placed(5, placements()).await;
-        majority.iter().for_each(|node| world.node(*node).down());
+        majority.iter().for_each(|node| world.node(*node).set_all(&outage()));
         assert_eq!(world.put(blob(1), LENGTH).await, Err(unavailable()), "without {majority:?}");
     }
 }
@@ -260,7 +260,7 @@ async fn lost_nodes_are_not_asked_and_too_few_others_fail_at_once() {
     world.views.refresh().await.unwrap();
     // Nor is anything recorded for them: whoever takes their place copies all.
     assert_eq!(world.put(blob(1), LENGTH).await, stored(&[]));
-    assert_eq!(world.node(2).asked("put"), 0);
+    assert_eq!(world.node(2).seen(Call::Put).begun, 0);
     lose(3);
     world.views.refresh().await.unwrap();
     let begun = Instant::now();

@@ -9,15 +9,13 @@ use esker_cluster::ClusterView;
 use esker_env::{Clock as _, ManualClock, SeededRandom};
 use esker_index::command::{Command, CommandBody, Discard};
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, GetGroupSummary, Query, Topology};
-use esker_rpc::testing::MemoryMetadata;
+use esker_index::query::{GetGroupSummary, Topology};
+use esker_rpc::testing::{self, MemoryMetadata};
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
     PutHint, StorageError, StoredBlob, Unconfirmed,
 };
-use esker_types::{
-    BlobId, ByteRange, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeId, RequestId, Timestamp,
-};
+use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, GroupId, NodeId, RequestId, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -37,7 +35,11 @@ struct Group {
 }
 
 #[async_trait]
-impl Metadata for Group {
+impl testing::MetadataDelegate for Group {
+    fn inner(&self) -> &dyn Metadata {
+        &self.memory
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let number = self.commands.lock().unwrap().len();
         let racing = self.racing.lock().unwrap().take_if(|(before, _)| *before == number);
@@ -46,18 +48,6 @@ impl Metadata for Group {
         }
         self.commands.lock().unwrap().push(proposal.body.clone());
         self.memory.propose(group, proposal).await
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.memory.query(group, query).await
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.memory.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.memory.level(group)
     }
 }
 

@@ -11,9 +11,9 @@ use esker_index::command::{
 };
 use esker_index::outcome::Outcome;
 use esker_index::query::{
-    Answer, Detail, GetVersion, KeyFilter, ListUploads, ListVersions, Query, SettingKind, VersionEntry,
+    Detail, GetVersion, KeyFilter, ListUploads, ListVersions, SettingKind, VersionEntry,
 };
-use esker_rpc::testing::MemoryMetadata;
+use esker_rpc::testing::{self, MemoryMetadata};
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_s3::lifecycle::{Action, Below, Content, KeyHistory, TransitionMinimum, VersionFacts};
 use esker_s3::xml::read::lifecycle_rules;
@@ -309,23 +309,15 @@ async fn live(chosen: Vec<usize>, days: Vec<Vec<Step>>) -> Result<(), TestCaseEr
 struct Untagging(Proposer, Arc<MemoryMetadata>);
 
 #[async_trait::async_trait]
-impl Metadata for Untagging {
+impl testing::MetadataDelegate for Untagging {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.1
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let untag = PutTags { target: target("a"), version: None, tags: vec![] };
         self.0.propose(group, untag.into()).await?.expect("the object is still there");
         self.0.propose(group, proposal.body).await
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.1.query(group, query).await
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.0.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.0.level(group)
     }
 }
 

@@ -1,12 +1,13 @@
 //! Uploads that are coded on arrival, and their stripes' way into the index (erasure 34 to 39).
 
-use crate::support::{Gateway, Options, Staging, Upload, World};
+use crate::support::{Gateway, Options, Upload, World};
 use esker_index::command::{
     CommandBody, DiscardStaged, DropStripes, ErasureCommand, Reclaim, ReclaimStep, SetErasure,
 };
 use esker_index::query::{GarbageWork, ListGarbage, ListStaged, ListStripes};
 use esker_index::records::StripeRecord;
-use esker_rpc::Metadata as _;
+use esker_rpc::testing::Fault;
+use esker_rpc::{Metadata as _, MetadataError};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BlobId, DataId, GroupId, NodeId, NodeState, WriteCondition};
 use std::collections::BTreeSet;
@@ -148,7 +149,7 @@ async fn late_copies_of_a_staging_command_change_nothing() {
 #[tokio::test(start_paused = true)]
 async fn an_upload_fails_if_the_outcome_of_staging_stays_unknown() {
     let (world, gateway) = start(3, "2+1").await;
-    *gateway.link.staging.lock().unwrap() = Staging::Unanswered;
+    gateway.link.staging.set_all(&Fault::LoseReply(MetadataError::Unknown(String::new())));
     let result = begun(&world, &gateway, 20).await.finish().await;
     let tries = gateway.stagings();
     assert!(tries.len() > 1 && tries.iter().all(|next| next.deadline == tries[0].deadline));
@@ -159,9 +160,9 @@ async fn an_upload_fails_if_the_outcome_of_staging_stays_unknown() {
 async fn an_upload_outlasts_an_outage_that_ends_before_its_body() {
     for (seconds, is_read_back) in [(20, false), (70, true)] {
         let (world, gateway) = start(3, "2+1").await;
-        *gateway.link.staging.lock().unwrap() = Staging::Unavailable;
+        gateway.link.staging.set_all(&Fault::Refuse(MetadataError::Unavailable(String::new())));
         let upload = begun(&world, &gateway, seconds).await;
-        *gateway.link.staging.lock().unwrap() = Staging::Works;
+        gateway.link.staging.heal();
         pass(&world, 10).await;
         assert_eq!(staged(&world).len(), 1);
         check_written(&world, &gateway, upload).await;
@@ -174,7 +175,7 @@ async fn an_upload_that_can_not_go_on_without_staging_does_not_wait_for_ever() {
     // At this width, 9 blobs are too many for the last command, and 16 hold up the body.
     for blobs in [9, 19] {
         let (world, gateway) = start(16, "14+2").await;
-        *gateway.link.staging.lock().unwrap() = Staging::Unavailable;
+        gateway.link.staging.set_all(&Fault::Refuse(MetadataError::Unavailable(String::new())));
         let mut upload = gateway.put(WriteCondition::NONE);
         upload.send(blobs * 8).await;
         check_failed(&world, &gateway, upload.finish().await, ErrorCode::ServiceUnavailable).await;
@@ -222,7 +223,7 @@ async fn an_upload_that_continues_as_replicas_is_not_taken_for_abandoned() {
 async fn an_upload_whose_staged_data_was_reclaimed_is_not_committed() {
     let (world, gateway) = start(3, "2+1").await;
     let upload = begun(&world, &gateway, 6).await;
-    *gateway.link.staging.lock().unwrap() = Staging::Unavailable;
+    gateway.link.staging.set_all(&Fault::Refuse(MetadataError::Unavailable(String::new())));
     world.index.apply(GROUP, DiscardStaged { data: staged(&world), before: world.now() }.into()).unwrap();
     drop_stripes(&world);
     pass(&world, 70).await;
@@ -232,7 +233,7 @@ async fn an_upload_whose_staged_data_was_reclaimed_is_not_committed() {
         deleted.for_each(|(node, blob)| world.disk(node).lose(blob));
         world.index.apply(GROUP, Reclaim { entry, reclaimed }.into()).unwrap();
     }
-    *gateway.link.staging.lock().unwrap() = Staging::Works;
+    gateway.link.staging.heal();
     check_failed(&world, &gateway, upload.finish().await, ErrorCode::ServiceUnavailable).await;
 }
 

@@ -1,44 +1,12 @@
 //! Clients of a group that hangs, in paused time: what elapses is exact, and passes at once.
 
 use super::*;
-use async_trait::async_trait;
-use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
-use esker_rpc::{MetadataError, Proposal};
-use esker_types::FormatLevel;
+use esker_env::SystemClock;
+use esker_rpc::testing::{Call, Fault, FaultyMetadata, MemoryMetadata};
 use std::future::ready;
 use std::pin::pin;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 const PATIENCE: Duration = Duration::from_secs(6);
-
-/// A group that hangs until it is mended.
-struct Hanging {
-    works: watch::Sender<bool>,
-    asked: AtomicU64,
-}
-
-#[async_trait]
-impl Metadata for Hanging {
-    async fn propose(&self, _: GroupId, _: Proposal) -> Result<Outcome, MetadataError> {
-        std::future::pending().await
-    }
-
-    async fn query(&self, _: GroupId, _: Query) -> Result<Answer, MetadataError> {
-        self.asked.fetch_add(1, Ordering::Relaxed);
-        let mended = self.works.subscribe().wait_for(|works| *works).await.map(drop);
-        mended.map_err(|error| MetadataError::Failed(error.to_string()))?;
-        Ok(Answer::GetTopology(None))
-    }
-
-    fn leads(&self, _: GroupId) -> bool {
-        false
-    }
-
-    fn level(&self, _: GroupId) -> FormatLevel {
-        FormatLevel::One
-    }
-}
 
 /// Lets so much of the paused time pass.
 async fn pass(time: Duration) {
@@ -46,8 +14,9 @@ async fn pass(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
-fn hanging() -> (Arc<Hanging>, Arc<Breaker>) {
-    let group = Arc::new(Hanging { works: watch::Sender::new(false), asked: AtomicU64::new(0) });
+fn hanging() -> (Arc<FaultyMetadata>, Arc<Breaker>) {
+    let group = Arc::new(FaultyMetadata::new(Arc::new(MemoryMetadata::new(Arc::new(SystemClock::new())))));
+    group.set_all(&Fault::Stall(0));
     let breakers = Breakers::new(group.clone(), PATIENCE);
     (group, breakers.of(GroupId::DIRECTORY))
 }
@@ -72,8 +41,8 @@ async fn the_first_requests_wait_together_and_later_ones_not_at_all() {
 
     // Each question hangs, and is given up for the next one.
     pass(Duration::from_secs(60)).await;
-    assert!((20..=40).contains(&group.asked.load(Ordering::Relaxed)), "{:?}", group.asked);
-    group.works.send_replace(true);
+    assert!((20..=40).contains(&group.seen(Call::Query).begun), "{:?}", group.seen(Call::Query));
+    group.release();
     breaker.silence.subscribe().wait_for(|silence| !silence.lasts()).await.expect("it lives");
     assert_eq!(breaker.patiently(ready(1)).await, Ok(1));
 }
@@ -117,7 +86,7 @@ async fn nobody_listens_any_more_once_the_gateway_is_gone() {
     assert_eq!(breaker.patiently(std::future::pending::<()>()).await, Err(CircuitOpen));
     drop(breaker);
     pass(Duration::from_secs(60)).await;
-    let asked = group.asked.load(Ordering::Relaxed);
+    let asked = group.seen(Call::Query).begun;
     assert_eq!(Arc::strong_count(&group), 1, "the listener has ended");
     assert!(asked <= 2, "{asked}");
 }

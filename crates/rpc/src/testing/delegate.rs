@@ -1,11 +1,14 @@
-//! Storage nodes that stand before others: what they do differently is written down, and nothing else.
+//! Decorators of storage nodes and of the metadata layer: what they do differently is written down, and nothing else.
 
 use crate::listing::{GroupFilter, PageDigest};
+use crate::metadata::{Metadata, MetadataError, Proposal};
 use crate::shards::{BlobDigest, Headroom};
 use crate::storage::{BlobBody, BlobPage, BlobReader, Storage, StorageError, StorageUsage};
 use crate::stripe_worker::{StripeOutcome, StripeTask};
 use async_trait::async_trait;
-use esker_types::{BlobId, ByteRange, Fence};
+use esker_index::outcome::Outcome;
+use esker_index::query::{Answer, Query};
+use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, NodeId};
 
 /// A storage node that leaves to another one whatever it does not do itself. Whoever implements this is a [`Storage`];
 /// files that call the methods of both should name this one by its path, since they have the same names.
@@ -152,5 +155,50 @@ impl<D: Delegate> Storage for D {
 
     fn take_oldest_arrival(&self) -> Option<u64> {
         self.inner().map_or(Some(0), Storage::take_oldest_arrival)
+    }
+}
+
+/// As [`Delegate`], for the metadata layer.
+#[async_trait]
+pub trait MetadataDelegate: Send + Sync + 'static {
+    /// The one that gets the other calls.
+    fn inner(&self) -> &dyn Metadata;
+
+    /// [`Metadata::propose`].
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        self.inner().propose(group, proposal).await
+    }
+
+    /// [`Metadata::query`].
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        self.inner().query(group, query).await
+    }
+
+    /// [`Metadata::leads`].
+    fn leads(&self, group: GroupId) -> bool {
+        self.inner().leads(group)
+    }
+}
+
+#[async_trait]
+impl<D: MetadataDelegate> Metadata for D {
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        MetadataDelegate::propose(self, group, proposal).await
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        MetadataDelegate::query(self, group, query).await
+    }
+
+    fn leads(&self, group: GroupId) -> bool {
+        MetadataDelegate::leads(self, group)
+    }
+
+    fn leader(&self, group: GroupId) -> Option<NodeId> {
+        self.inner().leader(group)
+    }
+
+    fn level(&self, group: GroupId) -> FormatLevel {
+        self.inner().level(group)
     }
 }

@@ -18,11 +18,13 @@ const PIECE_BYTES: usize = 256 << 10;
 #[derive(Debug, Default)]
 pub struct MemoryStorage {
     state: Mutex<State>,
+    piece_bytes: Option<usize>,
 }
 
 #[derive(Debug, Default)]
 struct State {
     blobs: BTreeMap<BlobId, Bytes>,
+    deletions: Vec<BlobId>,
     fences: BTreeMap<PlacementGroup, PlacementEpoch>,
 }
 
@@ -41,15 +43,50 @@ impl MemoryStorage {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes what is stored, as a rotten disk does.
-    pub fn replace(&self, blob: BlobId, bytes: Bytes) {
+    /// One whose reads come in pieces of this length.
+    pub fn with_piece_bytes(piece_bytes: usize) -> MemoryStorage {
+        MemoryStorage { piece_bytes: Some(piece_bytes), ..MemoryStorage::default() }
+    }
+
+    /// Stores or replaces a blob, without any check.
+    pub fn insert(&self, blob: BlobId, bytes: Bytes) {
         self.state().blobs.insert(blob, bytes);
     }
 
-    async fn store(&self, blob: BlobId, kind: PutKind, body: BlobBody) -> Result<u64, StorageError> {
+    /// Loses a blob.
+    pub fn remove(&self, blob: BlobId) {
+        self.state().blobs.remove(&blob);
+    }
+
+    /// A blob's bytes.
+    pub fn stored(&self, blob: BlobId) -> Option<Bytes> {
+        self.state().blobs.get(&blob).cloned()
+    }
+
+    /// All blobs with their lengths, in order.
+    pub fn blobs(&self) -> Vec<(BlobId, usize)> {
+        self.state().blobs.iter().map(|(blob, bytes)| (*blob, bytes.len())).collect()
+    }
+
+    /// The blobs that it was told to delete, with repetitions.
+    pub fn deletions(&self) -> Vec<BlobId> {
+        self.state().deletions.clone()
+    }
+
+    /// The latest epoch of a placement group that it acknowledged.
+    pub fn fenced(&self, group: PlacementGroup) -> Option<PlacementEpoch> {
+        self.state().fences.get(&group).copied()
+    }
+
+    /// The first half of a put: takes its bytes.
+    pub async fn receive(&self, blob: BlobId, kind: PutKind, body: BlobBody) -> Result<Bytes, StorageError> {
         kind.check(blob)?;
         self.state().check(blob, kind)?;
-        let bytes = collect(body, kind.bytes_max()).await?;
+        collect(body, kind.bytes_max()).await
+    }
+
+    /// The second half: stores them, unless a fence came meanwhile.
+    pub fn commit(&self, blob: BlobId, kind: PutKind, bytes: Bytes) -> Result<u64, StorageError> {
         let mut state = self.state();
         state.check(blob, kind)?;
         let length = bytes.len() as u64;
@@ -75,33 +112,30 @@ async fn collect(mut body: BlobBody, bytes_max: u64) -> Result<Bytes, StorageErr
 #[async_trait]
 impl Storage for MemoryStorage {
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
-        self.store(blob, PutKind::Replica(fence), body).await
+        let kind = PutKind::Replica(fence);
+        self.commit(blob, kind, self.receive(blob, kind, body).await?)
     }
 
-    async fn put_shard(
-        &self,
-        shard: BlobId,
-        headroom: Headroom,
-        body: BlobBody,
-    ) -> Result<u64, StorageError> {
-        self.store(shard, PutKind::Shard(headroom), body).await
+    async fn put_shard(&self, shard: BlobId, room: Headroom, body: BlobBody) -> Result<u64, StorageError> {
+        let kind = PutKind::Shard(room);
+        self.commit(shard, kind, self.receive(shard, kind, body).await?)
     }
 
     async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
-        let bytes = self.state().blobs.get(&blob).cloned().ok_or(StorageError::NotFound)?;
+        let bytes = self.stored(blob).ok_or(StorageError::NotFound)?;
         Ok(BlobDigest::of(&[&bytes]))
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
-        let bytes = self.state().blobs.get(&blob).cloned().ok_or(StorageError::NotFound)?;
+        let bytes = self.stored(blob).ok_or(StorageError::NotFound)?;
         let offset = |at| usize::try_from(at).map_err(|_| StorageError::OutOfRange);
         let (first, last) = (offset(range.first)?, offset(range.last)?);
         if first > last || last >= bytes.len() {
             return Err(StorageError::OutOfRange);
         }
-        let mut left = bytes.slice(first..=last);
+        let (mut left, piece_bytes) = (bytes.slice(first..=last), self.piece_bytes.unwrap_or(PIECE_BYTES));
         let pieces = std::iter::from_fn(move || {
-            let piece = left.split_to(left.len().min(PIECE_BYTES));
+            let piece = left.split_to(left.len().min(piece_bytes));
             (!piece.is_empty()).then_some(Ok(piece))
         });
         Ok(stream::iter(pieces).boxed())
@@ -109,6 +143,7 @@ impl Storage for MemoryStorage {
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
         let mut state = self.state();
+        state.deletions.extend(blobs);
         for blob in blobs {
             state.blobs.remove(blob);
         }
@@ -134,7 +169,7 @@ impl Storage for MemoryStorage {
                 && after.is_none_or(|after| position(blob) > position(after))
         };
         let mut all: Vec<_> = state.blobs.iter().filter(|(blob, _)| is_wanted(**blob)).collect();
-        all.sort_by_key(|(blob, _)| position(**blob));
+        all.sort_by_cached_key(|(blob, _)| position(**blob));
         let mut all = all.into_iter();
         let info = |(blob, bytes): (&BlobId, &Bytes)| BlobInfo { blob: *blob, length: bytes.len() as u64 };
         let blobs: Vec<_> = all.by_ref().take(limit).map(info).collect();

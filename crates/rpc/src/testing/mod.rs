@@ -1,14 +1,17 @@
-//! For the tests of this crate and of those that implement or use its traits: nodes on real sockets.
+//! For the tests of this crate and of those that implement or use its traits: implementations in memory, a decorator
+//! that injects faults, and nodes on real sockets.
 
 mod control;
 mod delegate;
+mod faulty;
 mod memory;
 mod metadata;
 mod node;
 pub mod storage_contract;
 
 pub use control::{Asked, ScriptedControl};
-pub use delegate::Delegate;
+pub use delegate::{Delegate, MetadataDelegate};
+pub use faulty::{Call, Fault, Faulty, FaultyMetadata, FaultyStorage, Seen};
 pub use memory::MemoryStorage;
 pub use metadata::MemoryMetadata;
 pub use node::{TestNode, identity, network};

@@ -5,7 +5,6 @@
 mod control;
 mod metadata;
 mod proxy;
-mod scripted;
 mod storage;
 mod storage_load;
 mod storage_storms;

@@ -3,14 +3,13 @@
 use esker_env::{Clock, ManualClock, SystemClock};
 use esker_index::command::{CreateBucket, RaiseLevel};
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, GetDirectoryEntry, GetGroupSummary, Query};
+use esker_index::query::{GetDirectoryEntry, GetGroupSummary};
 use esker_rpc::grpc::{RemoteMetadata, with_metadata};
-use esker_rpc::testing::{MemoryMetadata, TestNode, identity, network};
+use esker_rpc::testing::{Call, Fault, FaultyMetadata, MemoryMetadata, TestNode, identity, network};
 use esker_rpc::transport::{Identity, Routes};
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_types::{BucketName, FormatLevel, GroupId, NodeId, RequestId, Timestamp};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -78,55 +77,24 @@ enum Way {
     Failed,
 }
 
-struct Member {
-    metadata: Arc<MemoryMetadata>,
-    way: Way,
-    calls: Arc<AtomicUsize>,
-}
-
-impl Member {
-    async fn reply<T>(
-        &self,
-        call: impl Future<Output = Result<T, MetadataError>> + Send,
-    ) -> Result<T, MetadataError> {
-        self.calls.fetch_add(1, Ordering::Relaxed);
-        match self.way {
-            Way::Works => call.await,
-            Way::Unavailable => Err(MetadataError::Unavailable("no leader".to_owned())),
-            Way::AppliesWithoutAnswer => {
-                call.await?;
-                Err(MetadataError::Unknown("lost".to_owned()))
-            }
-            Way::Hangs => std::future::pending().await,
-            Way::Full => Err(MetadataError::Full),
-            Way::Failed => Err(MetadataError::Failed("stopped".to_owned())),
-        }
-    }
-}
-
-#[async_trait::async_trait]
-impl Metadata for Member {
-    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
-        self.reply(self.metadata.propose(group, proposal)).await
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.reply(self.metadata.query(group, query)).await
-    }
-
-    fn leads(&self, _: GroupId) -> bool {
-        true
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
-    }
+fn member(rows: &Arc<MemoryMetadata>, way: Way) -> Arc<FaultyMetadata> {
+    let member = Arc::new(FaultyMetadata::new(Arc::clone(rows)));
+    let fault = match way {
+        Way::Works => return member,
+        Way::Unavailable => Fault::Refuse(MetadataError::Unavailable("no leader".to_owned())),
+        Way::AppliesWithoutAnswer => Fault::LoseReply(MetadataError::Unknown("lost".to_owned())),
+        Way::Hangs => Fault::Stall(0),
+        Way::Full => Fault::Refuse(MetadataError::Full),
+        Way::Failed => Fault::Refuse(MetadataError::Failed("stopped".to_owned())),
+    };
+    member.set_all(&fault);
+    member
 }
 
 /// Nodes that share their rows and fail in these ways, and a client that knows all of them, in this order.
 struct Cluster {
     nodes: Vec<TestNode>,
-    calls: Vec<Arc<AtomicUsize>>,
+    served: Vec<Arc<FaultyMetadata>>,
     client: RemoteMetadata,
     members: watch::Sender<Vec<(NodeId, String)>>,
 }
@@ -138,19 +106,18 @@ impl Cluster {
 
     async fn with_clock(ways: &[Way], clock: Arc<dyn Clock>) -> Cluster {
         let metadata = Arc::new(MemoryMetadata::new(Arc::clone(&clock)));
-        let (mut nodes, mut calls, mut members) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut nodes, mut served, mut members) = (Vec::new(), Vec::new(), Vec::new());
         for (id, way) in (10..).zip(ways) {
-            let counted = Arc::new(AtomicUsize::new(0));
-            let member = Member { metadata: metadata.clone(), way: *way, calls: counted.clone() };
-            let routes = with_metadata(Routes::default(), Arc::new(member), Arc::clone(&clock));
+            let member = member(&metadata, *way);
+            let routes = with_metadata(Routes::default(), member.clone(), Arc::clone(&clock));
             let node = TestNode::start(identity(id, 7), routes).await;
             members.push((NodeId(id), node.address.to_string()));
             nodes.push(node);
-            calls.push(counted);
+            served.push(member);
         }
         let (members, watched) = watch::channel(members);
         let client = RemoteMetadata::new(network(identity(1, 7)), watched);
-        Cluster { nodes, calls, client, members }
+        Cluster { nodes, served, client, members }
     }
 
     async fn create(&self, millis: u64) -> Result<Outcome, MetadataError> {
@@ -158,7 +125,10 @@ impl Cluster {
     }
 
     fn calls(&self) -> Vec<usize> {
-        self.calls.iter().map(|calls| calls.load(Ordering::Relaxed)).collect()
+        self.served
+            .iter()
+            .map(|member| member.seen(Call::Propose).begun + member.seen(Call::Query).begun)
+            .collect()
     }
 }
 

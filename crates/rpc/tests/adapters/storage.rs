@@ -1,7 +1,9 @@
 //! The contract of storage, in memory and over the network.
 
 use esker_rpc::grpc::{RemoteStorage, with_storage};
-use esker_rpc::testing::{self, MemoryStorage, TestNode, identity, network, storage_contract};
+use esker_rpc::testing::{
+    self, Call, Fault, FaultyStorage, MemoryStorage, TestNode, identity, network, storage_contract,
+};
 use esker_rpc::transport::Routes;
 use esker_rpc::{Storage, StorageError};
 use esker_types::NodeId;
@@ -38,4 +40,11 @@ async fn the_store_in_memory_keeps_the_contract() {
 #[tokio::test]
 async fn a_store_behind_the_network_keeps_the_contract() {
     storage_contract::run(async || Remote::start(Arc::new(MemoryStorage::default())).await).await;
+}
+
+/// A node whose calls meet these faults.
+pub(crate) fn faulty(faults: &[(Call, Fault)]) -> Arc<FaultyStorage> {
+    let storage = FaultyStorage::new(Arc::default());
+    faults.iter().for_each(|(call, fault)| storage.set(*call, fault.clone()));
+    Arc::new(storage)
 }

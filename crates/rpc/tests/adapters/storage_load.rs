@@ -1,13 +1,10 @@
 //! Many streams at once: whole, and in bounded memory.
 
-use crate::scripted::{Gets, Puts, ScriptedStorage};
-use crate::storage::Remote;
+use crate::storage::{Remote, faulty};
 use bytes::Bytes;
 use esker_rpc::testing::storage_contract::{FENCE, blob, content};
-use esker_rpc::{
-    BlobBody, BlobDigest, BlobPage, BlobReader, BodyAborted, GroupFilter, Headroom, Storage, StorageError,
-    StorageUsage,
-};
+use esker_rpc::testing::{self, Call, Fault};
+use esker_rpc::{BlobBody, BlobReader, BodyAborted, Storage, StorageError, StorageUsage};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Fence};
 use futures::{StreamExt as _, stream};
 use std::sync::{Arc, LazyLock};
@@ -59,7 +56,11 @@ struct Comparing {
 }
 
 #[async_trait::async_trait]
-impl Storage for Comparing {
+impl testing::Delegate for Comparing {
+    fn inner(&self) -> Result<&dyn Storage, StorageError> {
+        unreachable!()
+    }
+
     async fn put(&self, _: BlobId, _: Fence, mut body: BlobBody) -> Result<u64, StorageError> {
         self.open.clone().wait_for(|open| *open).await.unwrap();
         let (whole, mut at) = (whole(), 0);
@@ -72,37 +73,8 @@ impl Storage for Comparing {
         Ok(at as u64)
     }
 
-    async fn put_shard(&self, _: BlobId, _: Headroom, _: BlobBody) -> Result<u64, StorageError> {
-        unreachable!()
-    }
-
-    async fn digest(&self, _: BlobId) -> Result<BlobDigest, StorageError> {
-        unreachable!()
-    }
-
     async fn get(&self, _: BlobId, _: ByteRange) -> Result<BlobReader, StorageError> {
         Ok(pieces(self.way.clone()).map(Ok).boxed())
-    }
-
-    async fn delete(&self, _: &[BlobId]) -> Result<(), StorageError> {
-        unreachable!()
-    }
-
-    async fn stat(&self, _: &[BlobId]) -> Result<Vec<Option<u64>>, StorageError> {
-        unreachable!()
-    }
-
-    async fn list(
-        &self,
-        _: Option<&GroupFilter>,
-        _: Option<BlobId>,
-        _: usize,
-    ) -> Result<BlobPage, StorageError> {
-        unreachable!()
-    }
-
-    async fn fence(&self, _: &[Fence]) -> Result<(), StorageError> {
-        unreachable!()
     }
 
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
@@ -173,7 +145,7 @@ async fn many_slow_readers_hold_a_window_each_and_then_all_get_everything() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn more_streams_than_a_connection_carries_wait_for_one_another() {
-    let storage = Arc::new(ScriptedStorage::new(Puts::Store, Gets::Whole));
+    let storage = faulty(&[]);
     let remote = Arc::new(Remote::start(storage).await);
     let puts = (0..CONNECTION_STREAMS + 500).map(|number| {
         let (remote, bytes) = (Arc::clone(&remote), content(number, 100));
@@ -185,7 +157,7 @@ async fn more_streams_than_a_connection_carries_wait_for_one_another() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readers_that_take_nothing_hold_up_no_put() {
-    let storage = Arc::new(ScriptedStorage::new(Puts::Store, Gets::Stall));
+    let storage = faulty(&[(Call::Get, Fault::Stall(1))]);
     let remote = Remote::start(storage).await;
     let put = |number| remote.put(blob(number), FENCE, stream::iter([Ok(content(number, 100))]).boxed());
     assert_eq!(put(1).await, Ok(100));

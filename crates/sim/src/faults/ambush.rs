@@ -5,9 +5,9 @@ use async_trait::async_trait;
 use esker_env::Random as _;
 use esker_index::command::{CommandBody, EncryptionCommand, ImportCommand, UndoCommand, VersionCommand};
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
+use esker_rpc::testing::MetadataDelegate;
 use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{FormatLevel, GroupId};
+use esker_types::GroupId;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -23,7 +23,11 @@ pub struct Ambush {
 }
 
 #[async_trait]
-impl Metadata for Ambush {
+impl MetadataDelegate for Ambush {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Gateway { random, time, kill_at, .. } = &*self.gateway;
         let command = proposal.body.unguarded();
@@ -44,17 +48,5 @@ impl Metadata for Ambush {
             kill_at.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert((at, event));
         }
         self.metadata.propose(group, proposal).await
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.metadata.query(group, query).await
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
     }
 }

@@ -4,9 +4,9 @@ use async_trait::async_trait;
 use esker_env::Random;
 use esker_index::command::{CommandBody, ErasureCommand};
 use esker_index::outcome::{Outcome, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_rpc::testing::MetadataDelegate;
 use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{FormatLevel, GroupId, RequestId};
+use esker_types::{GroupId, RequestId};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -31,7 +31,11 @@ impl Stalls {
 }
 
 #[async_trait]
-impl Metadata for Stalls {
+impl MetadataDelegate for Stalls {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         match proposal.body.unguarded() {
             CommandBody::Erasure(ErasureCommand::SetStripes(_)) => match self.random.below(12) {
@@ -55,17 +59,5 @@ impl Metadata for Stalls {
             _ => {}
         }
         self.metadata.propose(group, proposal).await
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.metadata.query(group, query).await
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
     }
 }

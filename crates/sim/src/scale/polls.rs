@@ -4,10 +4,10 @@
 //! takes. Without faults they find nothing that can't wait.
 
 use async_trait::async_trait;
-use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
-use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{FormatLevel, GroupId};
+use esker_rpc::testing::MetadataDelegate;
+use esker_rpc::{Metadata, MetadataError};
+use esker_types::GroupId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -19,9 +19,9 @@ pub(super) struct MutedPolls {
 }
 
 #[async_trait]
-impl Metadata for MutedPolls {
-    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
-        self.metadata.propose(group, proposal).await
+impl MetadataDelegate for MutedPolls {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
@@ -32,13 +32,5 @@ impl Metadata for MutedPolls {
             Query::ListUnreadable(_) if is_muted => Ok(Answer::ListUnreadable(Vec::new())),
             query => self.metadata.query(group, query).await,
         }
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
     }
 }

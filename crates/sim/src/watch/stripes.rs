@@ -11,9 +11,9 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Outcome};
 use esker_index::query::{Answer, Query};
 use esker_index::records::{ShardRef, StripeRecord};
-use esker_rpc::testing::Delegate;
+use esker_rpc::testing::{Delegate, MetadataDelegate};
 use esker_rpc::{BlobReader, Metadata, MetadataError, Proposal, Storage, StorageError};
-use esker_types::{BlobId, ByteRange, DataId, FormatLevel, GroupId, NodeId};
+use esker_types::{BlobId, ByteRange, DataId, GroupId, NodeId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -207,7 +207,11 @@ pub struct Witness {
 }
 
 #[async_trait]
-impl Metadata for Witness {
+impl MetadataDelegate for Witness {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.metadata
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let body = proposal.body.unguarded().clone();
         self.watch.looks_at_proposal(&body);
@@ -230,14 +234,6 @@ impl Metadata for Witness {
             self.watch.lock().stripes.coded.extend(coded.map(|(blob, _)| blob));
         }
         Ok(answer)
-    }
-
-    fn leads(&self, group: GroupId) -> bool {
-        self.metadata.leads(group)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.metadata.level(group)
     }
 }
 

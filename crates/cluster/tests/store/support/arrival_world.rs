@@ -1,19 +1,18 @@
 //! A store that codes uploads, over nodes in memory.
 
-use super::node::{Client, FakeNode};
+use super::node::Network;
 use super::world::{content, record, state};
 use bytes::Bytes;
 use esker_cluster::topology::Topology;
 use esker_cluster::{
-    ClusterView, DamageSink, Dial, ErasureMemory, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions,
-    ViewHandle, stripe,
+    ClusterView, DamageSink, ErasureMemory, ReplicatedStore, StorageNodes, StoreOptions, ViewHandle, stripe,
 };
 use esker_env::{ManualClock, SeededRandom};
 use esker_index::command::RaiseLevel;
 use esker_index::query::ListGarbage;
 use esker_index::records::{ErasureRecord, StripeRecord};
-use esker_rpc::testing::MemoryMetadata;
-use esker_rpc::{BlobBody, BlobStore as _, Proposer, PutHint, Storage, StoredBlob};
+use esker_rpc::testing::{FaultyStorage, MemoryMetadata};
+use esker_rpc::{BlobBody, BlobStore as _, Proposer, PutHint, StoredBlob};
 use esker_types::{BlobId, DataId, FormatLevel, GroupId, NodeId, NodeState, Timestamp};
 use futures::{StreamExt as _, stream};
 use std::collections::BTreeSet;
@@ -21,23 +20,11 @@ use std::sync::Arc;
 
 /// Nodes 1 to n, of which the first three keep all replicas. Node 2 is another disk of this process.
 pub struct ArrivalWorld {
-    nodes: Vec<Arc<FakeNode>>,
+    nodes: Vec<Arc<FaultyStorage>>,
     proposer: Proposer,
     pub clients: Arc<StorageNodes>,
     pub memory: ErasureMemory,
     pub store: ReplicatedStore,
-}
-
-struct Network(Vec<Arc<FakeNode>>);
-
-impl Dial for Network {
-    fn storage(&self, node: NodeId, _: &str) -> Arc<dyn Storage> {
-        Arc::new(Client(Arc::clone(&self.0[usize::try_from(node.0).unwrap() - 1])))
-    }
-
-    fn is_in_process(&self, address: &str) -> bool {
-        address == "node-2"
-    }
 }
 
 /// These bytes as a body, in pieces as large as an upload's.
@@ -71,16 +58,15 @@ impl ArrivalWorld {
         let mut erasure = ErasureRecord::default();
         erasure.settings.mode = mode.parse().unwrap();
         let views = ViewHandle::fixed(ClusterView::with_erasure(topology, erasure));
-        let nodes: Vec<Arc<FakeNode>> = (0..count).map(|_| Arc::default()).collect();
-        let storage = StorageNodes::new(None, Arc::new(Network(nodes.clone())), HealthOptions::default());
-        let (clients, options) = (Arc::new(storage), StoreOptions::default());
+        let network = Network { in_process: Some("node-2"), ..Network::new(count) };
+        let (clients, nodes, options) = (network.clients(None), network.nodes, StoreOptions::default());
         let store =
             ReplicatedStore::new(proposer.clone(), views, Arc::clone(&clients), DamageSink::none(), options);
         ArrivalWorld { nodes, proposer, clients, store: store.with_erasure_memory(memory.clone()), memory }
     }
 
     /// A node by its number.
-    pub fn node(&self, number: u64) -> &FakeNode {
+    pub fn node(&self, number: u64) -> &FaultyStorage {
         &self.nodes[usize::try_from(number).unwrap() - 1]
     }
 
@@ -100,7 +86,7 @@ impl ArrivalWorld {
     pub fn check(&self, blob: BlobId, length: usize, stored: &StoredBlob) {
         assert_eq!(stored.length, length as u64);
         let bytes = content(blob, length);
-        let replicas = self.nodes.iter().filter(|node| node.has(blob).as_ref() == Some(&bytes)).count();
+        let replicas = self.nodes.iter().filter(|node| node.stored(blob).as_ref() == Some(&bytes)).count();
         match &stored.stripe {
             Some(stripe) => {
                 assert_eq!((replicas, stored.late.len()), (0, 0));
@@ -114,7 +100,7 @@ impl ArrivalWorld {
     fn decode(&self, blob: BlobId, record: &StripeRecord) -> Vec<u8> {
         let stripe = stripe::stripe_of(blob, record).unwrap();
         let shards: Vec<Bytes> =
-            record.shards.iter().map(|shard| self.node(shard.node.0).has(shard.blob()).unwrap()).collect();
+            record.shards.iter().map(|shard| self.node(shard.node.0).stored(shard.blob()).unwrap()).collect();
         let shards: Vec<(usize, &[u8])> = shards.iter().map(|shard| &shard[..]).enumerate().collect();
         shards.iter().for_each(|(number, shard)| stripe.verify(*number, shard).unwrap());
         let mut buffer = vec![0; stripe.layout.buffer_length()];
@@ -124,13 +110,9 @@ impl ArrivalWorld {
     }
 
     /// The shards that any node has.
-    pub async fn shards(&self) -> BTreeSet<DataId> {
-        let mut shards = BTreeSet::new();
-        for node in &self.nodes {
-            let page = Client(Arc::clone(node)).list(None, None, 1000).await.unwrap();
-            shards.extend(page.blobs.iter().map(|info| info.blob.data).filter(DataId::is_shard));
-        }
-        shards
+    pub fn shards(&self) -> BTreeSet<DataId> {
+        let blobs = self.nodes.iter().flat_map(|node| node.blobs());
+        blobs.map(|(blob, _)| blob.data).filter(DataId::is_shard).collect()
     }
 
     /// The ids that the index lists as garbage, once all other tasks are idle.

@@ -1,22 +1,23 @@
 //! A cluster in memory whose stripes and rows are set up by the test.
 
-use super::node::{Client, FakeNode};
+use super::node::Network;
 use super::world::{FakeTopology, content, record, state};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_cluster::stripe::{coder_of, record_of};
 use esker_cluster::{
-    Damage, DamageSink, Dial, HealthOptions, LossCheck, OwnStorage, ReadOptions, ReplicatedStore,
-    StorageNodes, StoreOptions, TopologyWatchOptions, TopologyWatcher,
+    Damage, DamageSink, LossCheck, ReadOptions, ReplicatedStore, StoreOptions, TopologyWatchOptions,
+    TopologyWatcher,
 };
 use esker_env::{ManualClock, SeededRandom};
 use esker_erasure::{Layout, encode};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetStripes, GetTopology, Query};
 use esker_index::records::{ErasureRecord, ShardRef, StripeRecord};
+use esker_rpc::testing::{Call, FaultyStorage};
 use esker_rpc::{
     BlobInfo, BlobReader, BlobStore as _, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
-    Storage, StorageError, StripeOutcome, StripeTask, StripeWorker, WorkerSlot,
+    StorageError, StripeOutcome, StripeTask, StripeWorker, WorkerSlot,
 };
 use esker_types::{BlobId, ByteRange, Code, DataId, FormatLevel, GroupId, NodeId, NodeState, Timestamp};
 use futures::TryStreamExt as _;
@@ -86,18 +87,6 @@ impl Metadata for StripeIndex {
     }
 }
 
-struct Network(Vec<Arc<FakeNode>>);
-
-impl Dial for Network {
-    fn storage(&self, node: NodeId, _: &str) -> Arc<dyn Storage> {
-        Arc::new(Client(Arc::clone(&self.0[usize::try_from(node.0).unwrap() - 1])))
-    }
-
-    fn is_sibling(&self, node: NodeId) -> bool {
-        node == NodeId(9)
-    }
-}
-
 /// A worker that only records its tasks.
 struct RecordingWorker(watch::Sender<Vec<StripeTask>>);
 
@@ -118,7 +107,7 @@ pub struct CodedWorld {
     pub loss_check: LossCheck,
     /// The tasks that the own node's worker got.
     pub tasks: watch::Receiver<Vec<StripeTask>>,
-    nodes: Vec<Arc<FakeNode>>,
+    nodes: Vec<Arc<FaultyStorage>>,
     damage: mpsc::Receiver<Damage>,
     shard_ids: AtomicU64,
     _running: (DropGuard, Arc<dyn StripeWorker>),
@@ -144,18 +133,12 @@ impl CodedWorld {
             topology.nodes = (1..=8).map(|id| record(NodeId(id), NodeState::Active)).collect();
             topology.placements = vec![state(0, 1, &[7, 8], &[])];
         });
-        let fakes: Vec<Arc<FakeNode>> = (0..9).map(|_| Arc::default()).collect();
+        let network = Network { sibling: Some(NodeId(9)), ..Network::new(9) };
         let (sender, tasks) = watch::channel(Vec::new());
         let worker: Arc<dyn StripeWorker> = Arc::new(RecordingWorker(sender));
-        let own = OwnStorage {
-            node: NodeId(1),
-            storage: Arc::new(Client(Arc::clone(&fakes[0]))),
-            losses: Arc::new(esker_rpc::NoLosses::default()),
-            worker: WorkerSlot::default(),
-        };
-        own.worker.fill(&worker);
-        let network = Arc::new(Network(fakes.clone()));
-        let nodes = Arc::new(StorageNodes::new(Some(own), network, HealthOptions::default()));
+        let slot = WorkerSlot::default();
+        slot.fill(&worker);
+        let nodes = network.clients(Some(slot));
         let (watcher, views) = TopologyWatcher::new(Arc::clone(&index) as _, TopologyWatchOptions::default());
         let stop = CancellationToken::new();
         tokio::spawn(watcher.run(stop.clone()));
@@ -167,10 +150,19 @@ impl CodedWorld {
         let store = ReplicatedStore::new(proposer, views.clone(), Arc::clone(&nodes), sink, options);
         let loss_check = LossCheck { views, nodes, rows: store.stripe_rows().clone() };
         let (shard_ids, running) = (AtomicU64::new(0), (stop.drop_guard(), worker));
-        CodedWorld { index, store, loss_check, tasks, nodes: fakes, damage, shard_ids, _running: running }
+        CodedWorld {
+            index,
+            store,
+            loss_check,
+            tasks,
+            nodes: network.nodes,
+            damage,
+            shard_ids,
+            _running: running,
+        }
     }
 
-    pub fn node(&self, number: u64) -> &FakeNode {
+    pub fn node(&self, number: u64) -> &FaultyStorage {
         &self.nodes[usize::try_from(number).unwrap() - 1]
     }
 
@@ -234,7 +226,7 @@ impl CodedWorld {
 
     /// How many reads each of the nodes 1 to 8 has got.
     pub fn gets(&self) -> [usize; 8] {
-        std::array::from_fn(|at| self.nodes[at].asked("get"))
+        std::array::from_fn(|at| self.nodes[at].seen(Call::Get).begun)
     }
 
     /// How many queries for rows there were.

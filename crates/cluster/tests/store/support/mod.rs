@@ -7,5 +7,6 @@ mod world;
 
 pub use arrival_world::{ArrivalWorld, expecting, upload};
 pub use coded_world::CodedWorld;
-pub use node::Fault;
+pub use esker_rpc::testing::{Call, Fault};
+pub use node::outage;
 pub use world::{FakeTopology, World, blob, body, content, record, state};

@@ -1,18 +1,18 @@
 //! A cluster of nodes in memory, and one process's store over it.
 
-use super::node::{Client, FakeNode};
+use super::node::Network;
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
 use esker_cluster::{
-    Damage, DamageSink, Dial, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions,
-    TopologyWatchOptions, TopologyWatcher, ViewHandle,
+    Damage, DamageSink, ReplicatedStore, StoreOptions, TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
 use esker_env::{ManualClock, Random as _, SeededRandom};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetTopology, Query};
+use esker_rpc::testing::FaultyStorage;
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobStore as _, Metadata, MetadataError, Proposal, Proposer, PutHint, Storage,
+    BlobBody, BlobInfo, BlobStore as _, Metadata, MetadataError, Proposal, Proposer, PutHint, Storage as _,
     StorageError, StoredBlob, WorkerSlot,
 };
 use esker_types::{
@@ -20,7 +20,7 @@ use esker_types::{
     PlacementEpoch, PlacementGroup, Timestamp,
 };
 use futures::StreamExt as _;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -120,18 +120,9 @@ impl Metadata for FakeTopology {
     }
 }
 
-/// The nodes by their addresses.
-struct Network(BTreeMap<String, Arc<FakeNode>>);
-
-impl Dial for Network {
-    fn storage(&self, _: NodeId, address: &str) -> Arc<dyn Storage> {
-        Arc::new(Client(Arc::clone(&self.0[address])))
-    }
-}
-
 /// Nodes 1 to n, of which 1 is the process's own, and a store.
 pub struct World {
-    pub nodes: Vec<Arc<FakeNode>>,
+    pub nodes: Vec<Arc<FaultyStorage>>,
     pub topology: Arc<FakeTopology>,
     pub views: ViewHandle,
     pub store: ReplicatedStore,
@@ -154,20 +145,13 @@ impl World {
     }
 
     pub fn start(nodes: u64, placements: Vec<PlacementState>, options: StoreOptions) -> World {
-        let fakes: Vec<Arc<FakeNode>> = (0..nodes).map(|_| Arc::default()).collect();
+        let network = Network::new(nodes);
         let topology = Arc::new(FakeTopology::default());
         topology.change(|topology| {
             topology.nodes = (1..=nodes).map(|id| record(NodeId(id), NodeState::Active)).collect();
             topology.placements = placements;
         });
-        let network = (1..).map(|id| format!("node-{id}")).zip(fakes.iter().cloned()).collect();
-        let own = OwnStorage {
-            node: NodeId(1),
-            storage: Arc::new(Client(Arc::clone(&fakes[0]))),
-            losses: Arc::new(esker_rpc::NoLosses::default()),
-            worker: WorkerSlot::default(),
-        };
-        let storage = StorageNodes::new(Some(own), Arc::new(Network(network)), HealthOptions::default());
+        let storage = network.clients(Some(WorkerSlot::default()));
         let (watcher, views) =
             TopologyWatcher::new(Arc::clone(&topology) as _, TopologyWatchOptions::default());
         let stop = CancellationToken::new();
@@ -175,20 +159,19 @@ impl World {
         let (sink, damage) = DamageSink::channel(100);
         let clock = Arc::new(ManualClock::new(Timestamp(0)));
         let proposer = Proposer::new(Arc::clone(&topology) as _, clock, Arc::new(SeededRandom::new(1)));
-        let store = ReplicatedStore::new(proposer, views.clone(), Arc::new(storage), sink, options);
-        World { nodes: fakes, topology, views, store, damage, _watcher: stop.drop_guard() }
+        let store = ReplicatedStore::new(proposer, views.clone(), storage, sink, options);
+        World { nodes: network.nodes, topology, views, store, damage, _watcher: stop.drop_guard() }
     }
 
     /// A node by its number.
-    pub fn node(&self, number: u64) -> &FakeNode {
+    pub fn node(&self, number: u64) -> &FaultyStorage {
         &self.nodes[usize::try_from(number).unwrap() - 1]
     }
 
     /// Lets a node acknowledge an epoch of a placement group.
     pub async fn fence(&self, number: u64, group: u16, epoch: u64) {
-        let client = Client(Arc::clone(&self.nodes[usize::try_from(number).unwrap() - 1]));
         let fence = Fence { group: PlacementGroup(group), epoch: PlacementEpoch(epoch) };
-        client.fence(&[fence]).await.unwrap();
+        self.node(number).fence(&[fence]).await.unwrap();
     }
 
     /// Stores so many bytes.
@@ -205,7 +188,7 @@ impl World {
     /// Reads a range to its end.
     pub async fn read(&self, blob: BlobId, first: usize, length: usize) -> Result<Vec<u8>, StorageError> {
         let range = ByteRange { first: first as u64, last: (first + length) as u64 - 1 };
-        let stored = self.nodes.iter().find_map(|node| node.has(blob));
+        let stored = self.nodes.iter().find_map(|node| node.stored(blob));
         let length = stored.map_or(first + length, |bytes| bytes.len()) as u64;
         let mut reader = self.store.get(BlobInfo { blob, length }, range).await?;
         let mut bytes = Vec::new();
@@ -225,7 +208,7 @@ impl World {
     pub fn holders(&self, blob: BlobId, length: usize) -> Vec<u64> {
         let whole = content(blob, length);
         let nodes = (1..).zip(&self.nodes);
-        nodes.filter(|(_, node)| node.has(blob).as_ref() == Some(&whole)).map(|(id, _)| id).collect()
+        nodes.filter(|(_, node)| node.stored(blob).as_ref() == Some(&whole)).map(|(id, _)| id).collect()
     }
 
     /// What was reported so far.

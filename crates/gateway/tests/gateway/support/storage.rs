@@ -1,79 +1,66 @@
 //! The cluster's blobs in memory.
 
 use async_trait::async_trait;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use esker_rpc::testing::storage_contract::FENCE;
+use esker_rpc::testing::{Call, Fault, FaultyStorage};
 use esker_rpc::{
-    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, BodyAborted, PutHint, StorageError, StoredBlob,
+    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, PutHint, Storage as _, StorageError, StoredBlob,
     Unconfirmed,
 };
-use esker_types::{BlobId, ByteRange, CHUNK_BYTES, NodeId};
-use futures::StreamExt as _;
+use esker_types::{BlobId, ByteRange, NodeId};
+use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use tokio::sync::{Barrier, Semaphore, watch};
+use tokio::sync::Barrier;
 
 const PIECE_BYTES: usize = 256 << 10;
 
-#[derive(Debug)]
+/// One node, which it dereferences to, stands for all replicas.
 pub struct FakeStorage {
-    blobs: Mutex<BTreeMap<BlobId, Bytes>>,
+    node: FaultyStorage,
     /// Of the blob that was changed last.
     other_replica: Mutex<Option<Bytes>>,
-    /// Closed: pieces are taken freely. Otherwise each piece takes one permit.
-    gate: Semaphore,
-    taken: AtomicU64,
-    begun: watch::Sender<usize>,
     /// Reads of a blob fail after so many bytes.
     rotten: Mutex<BTreeMap<BlobId, usize>>,
-    /// Why nothing can be stored.
-    refusing: Mutex<Option<StorageError>>,
-    /// What becomes of the next reads.
-    read_errors: Mutex<VecDeque<StorageError>>,
     held_read: Mutex<Option<Arc<Barrier>>>,
     /// The nodes that the next puts find late.
     late: Mutex<VecDeque<Vec<NodeId>>>,
 }
 
+impl std::ops::Deref for FakeStorage {
+    type Target = FaultyStorage;
+
+    fn deref(&self) -> &FaultyStorage {
+        &self.node
+    }
+}
+
 impl FakeStorage {
     pub fn new() -> Arc<FakeStorage> {
-        let gate = Semaphore::new(0);
-        gate.close();
-        FakeStorage::with_gate(gate)
+        let (memory, other_replica, rotten, held_read, late) = Default::default();
+        Arc::new(FakeStorage { node: FaultyStorage::new(memory), other_replica, rotten, held_read, late })
     }
 
-    /// Takes no piece until it is told to.
+    /// Takes no piece until it is released.
     pub fn gated() -> Arc<FakeStorage> {
-        FakeStorage::with_gate(Semaphore::new(0))
-    }
-
-    fn with_gate(gate: Semaphore) -> Arc<FakeStorage> {
-        Arc::new(FakeStorage {
-            blobs: Mutex::default(),
-            other_replica: Mutex::default(),
-            gate,
-            taken: AtomicU64::new(0),
-            begun: watch::Sender::new(0),
-            rotten: Mutex::default(),
-            refusing: Mutex::default(),
-            read_errors: Mutex::default(),
-            held_read: Mutex::default(),
-            late: Mutex::default(),
-        })
+        let storage = FakeStorage::new();
+        storage.set(Call::Put, Fault::Stall(0));
+        storage
     }
 
     pub fn open_gate(&self) {
-        self.gate.close();
+        self.release();
     }
 
     /// Bytes taken from senders so far.
     pub fn taken(&self) -> u64 {
-        self.taken.load(Ordering::SeqCst)
+        self.seen(Call::Put).bytes as u64
     }
 
     /// The next reads fail, one after the other.
     pub fn fail_reads(&self, errors: impl IntoIterator<Item = StorageError>) {
-        self.read_errors.lock().unwrap().extend(errors);
+        self.queue(Call::Get, errors.into_iter().map(Fault::Refuse).map(Some));
     }
 
     /// The next read waits at this barrier twice: to tell that it has begun, and to go on.
@@ -83,7 +70,7 @@ impl FakeStorage {
 
     /// Whether and why puts fail.
     pub fn refuse(&self, error: Option<StorageError>) {
-        *self.refusing.lock().unwrap() = error;
+        error.map_or_else(|| self.heal(), |error| self.set(Call::Put, Fault::Refuse(error)));
     }
 
     /// The next puts, one after the other, find these nodes late.
@@ -92,27 +79,17 @@ impl FakeStorage {
         self.late.lock().unwrap().extend(nodes);
     }
 
-    /// How many bytes each blob has.
-    pub fn blobs(&self) -> Vec<(BlobId, usize)> {
-        self.blobs.lock().unwrap().iter().map(|(id, bytes)| (*id, bytes.len())).collect()
-    }
-
     /// Whether any blob has these bytes.
     pub fn holds(&self, text: &[u8]) -> bool {
-        let blobs = self.blobs.lock().unwrap();
-        blobs.values().any(|bytes| bytes.windows(text.len()).any(|window| window == text))
+        let mut blobs = self.blobs().into_iter().filter_map(|(blob, _)| self.stored(blob));
+        blobs.any(|bytes| bytes.windows(text.len()).any(|window| window == text))
     }
 
     /// Changes a blob in a way that no checksum notices. Another replica keeps what it was.
     pub fn change(&self, blob: BlobId, change: impl FnOnce(&mut Vec<u8>)) {
-        let mut blobs = self.blobs.lock().unwrap();
-        let mut bytes = blobs[&blob].to_vec();
+        let mut bytes = self.other_replica.lock().unwrap().insert(self.stored(blob).unwrap()).to_vec();
         change(&mut bytes);
-        *self.other_replica.lock().unwrap() = blobs.insert(blob, bytes.into());
-    }
-
-    pub fn remove(&self, blob: BlobId) {
-        self.blobs.lock().unwrap().remove(&blob);
+        self.insert(blob, bytes.into());
     }
 
     /// Lets reads of a blob fail after so many bytes.
@@ -122,37 +99,17 @@ impl FakeStorage {
 
     /// Waits until a blob is being stored.
     pub async fn until_begun(&self) {
-        self.begun.subscribe().wait_for(|begun| *begun > 0).await.unwrap();
+        self.until_seen(Call::Put, |seen| seen.begun > 0).await;
     }
 }
 
 #[async_trait]
 impl BlobStore for FakeStorage {
-    async fn put(&self, blob: BlobId, _: PutHint, mut body: BlobBody) -> Result<StoredBlob, StorageError> {
-        self.begun.send_modify(|begun| *begun += 1);
+    async fn put(&self, blob: BlobId, _: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
+        assert!(self.stored(blob).is_none(), "blob names are never reused");
         let late = self.late.lock().unwrap().pop_front().unwrap_or_default();
-        let mut bytes = BytesMut::new();
-        loop {
-            if let Ok(permit) = self.gate.acquire().await {
-                permit.forget();
-            }
-            if let Some(error) = self.refusing.lock().unwrap().clone() {
-                return Err(error);
-            }
-            match body.next().await {
-                Some(Ok(piece)) => {
-                    assert!(!piece.is_empty() && piece.len() <= PIECE_BYTES);
-                    self.taken.fetch_add(piece.len() as u64, Ordering::SeqCst);
-                    bytes.extend_from_slice(&piece);
-                }
-                Some(Err(BodyAborted)) => return Err(StorageError::Aborted),
-                None => break,
-            }
-        }
-        assert!(bytes.len() as u64 <= CHUNK_BYTES);
-        let length = bytes.len() as u64;
-        let old = self.blobs.lock().unwrap().insert(blob, bytes.freeze());
-        assert!(old.is_none(), "blob names are never reused");
+        let body = body.inspect_ok(|piece| assert!(!piece.is_empty() && piece.len() <= PIECE_BYTES)).boxed();
+        let length = self.node.put(blob, FENCE, body).await?;
         Ok(StoredBlob { length, late, stripe: None })
     }
 
@@ -163,43 +120,29 @@ impl BlobStore for FakeStorage {
             barrier.wait().await;
             barrier.wait().await;
         }
-        if let Some(error) = self.read_errors.lock().unwrap().pop_front() {
-            return Err(error);
+        let rot = self.rotten.lock().unwrap().get(&blob).copied();
+        if let Some(after) = rot {
+            let error = StorageError::Corrupt("injected".to_owned());
+            self.queue(
+                Call::Get,
+                [Some(if after == 0 { Fault::Refuse(error) } else { Fault::Fail(after, error) })],
+            );
         }
-        let bytes = self.blobs.lock().unwrap().get(&blob).cloned().ok_or(StorageError::NotFound)?;
-        let (first, last) = (usize::try_from(range.first).unwrap(), usize::try_from(range.last).unwrap());
-        if last >= bytes.len() {
-            return Err(StorageError::OutOfRange);
-        }
-        assert_eq!(length, bytes.len() as u64, "readers give the stored length of {blob:?}");
-        let bytes = bytes.slice(first..=last);
-        let mut pieces: Vec<Result<Bytes, StorageError>> =
-            bytes.chunks(PIECE_BYTES).map(|chunk| Ok(bytes.slice_ref(chunk))).collect();
-        if let Some(after) = self.rotten.lock().unwrap().get(&blob) {
-            if *after == 0 {
-                return Err(StorageError::Corrupt("injected".to_owned()));
-            }
-            pieces.truncate(after.div_ceil(PIECE_BYTES));
-            pieces.push(Err(StorageError::Corrupt("injected".to_owned())));
-        }
-        Ok(futures::stream::iter(pieces).boxed())
+        let reader = self.node.get(blob, range).await?;
+        assert_eq!(length, self.stored(blob).unwrap().len() as u64, "readers give the stored length");
+        Ok(reader)
     }
 
     async fn recover(&self, blob: BlobId, length: u64, check: BlobCheck) -> Result<Bytes, StorageError> {
-        let mut blobs = self.blobs.lock().unwrap();
-        assert!(!check(blobs[&blob].clone()), "the replica that was read is wrong");
+        assert!(!check(self.stored(blob).unwrap()), "the replica that was read is wrong");
         let other = self.other_replica.lock().unwrap().clone();
         let right = other.filter(|bytes| bytes.len() as u64 == length && check(bytes.clone()));
         let right = right.ok_or(StorageError::Corrupt("no replica is right".to_owned()))?;
-        blobs.insert(blob, right.clone());
+        self.insert(blob, right.clone());
         Ok(right)
     }
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
-        let mut all = self.blobs.lock().unwrap();
-        blobs.iter().for_each(|blob| {
-            all.remove(blob);
-        });
-        Ok(Vec::new())
+        self.node.delete(blobs).await.map(|()| Vec::new())
     }
 }

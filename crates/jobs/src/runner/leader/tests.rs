@@ -6,11 +6,9 @@ use esker_cluster::topology::Topology;
 use esker_cluster::{ClusterView, Interrupted, TopologyWatchOptions, TopologyWatcher};
 use esker_env::{ManualClock, SeededRandom};
 use esker_index::command::SetClusterSettings;
-use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
-use esker_rpc::testing::MemoryMetadata;
-use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{ClusterSettings, FormatLevel, GroupId, Timestamp};
+use esker_rpc::Metadata;
+use esker_rpc::testing::{self, MemoryMetadata};
+use esker_types::{ClusterSettings, GroupId, Timestamp};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -27,22 +25,13 @@ struct Process {
     leads: AtomicBool,
 }
 
-#[async_trait]
-impl Metadata for Process {
-    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
-        self.memory.propose(group, proposal).await
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.memory.query(group, query).await
+impl testing::MetadataDelegate for Process {
+    fn inner(&self) -> &dyn Metadata {
+        &self.memory
     }
 
     fn leads(&self, _: GroupId) -> bool {
         self.leads.load(Ordering::Relaxed)
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.memory.level(group)
     }
 }
 

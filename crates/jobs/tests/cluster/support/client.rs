@@ -1,12 +1,9 @@
 //! A gateway of sorts: stores blobs, commits them, and remembers what was acknowledged.
 
 use super::index::{Index, Seat};
-use super::world::{Line, Wires};
+use super::world::Wires;
 use super::{TokioClock, bytes_of};
-use esker_cluster::{
-    DamageSink, ErasureMemory, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions,
-    TopologyWatchOptions, TopologyWatcher,
-};
+use esker_cluster::{ErasureMemory, ReplicatedStore};
 use esker_env::{Clock, OsRandom, Random, SeededRandom};
 use esker_index::command::{
     ActivateBucket, CreateBucket, DeleteObject, NewData, NewObject, OpenBucket, PutObject, PutVersioning,
@@ -15,7 +12,7 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Written};
 use esker_index::query::{GetPastVersion, GetUsage, UsageReport};
 use esker_index::records::Attachments;
-use esker_rpc::{BlobInfo, BlobStore, Proposer, PutHint, StorageError};
+use esker_rpc::{BlobInfo, BlobStore, PutHint, StorageError};
 use esker_types::{
     BlobId, BucketId, BucketName, ByteRange, DataId, ETag, FormatLevel, GroupId, NodeId, ObjectKey,
     VersioningState, WriteCondition, blobs_of,
@@ -24,7 +21,6 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio_util::sync::CancellationToken;
 
 const BUCKET: BucketId = BucketId(1);
 const AUTHOR: &str = "the client";
@@ -51,12 +47,7 @@ impl Client {
     pub fn new(index: &Arc<Index>, wires: &Arc<Wires>, clock: &Arc<TokioClock>, seed: u64) -> Arc<Client> {
         make_bucket(index);
         let seat = Arc::new(Seat { index: Arc::clone(index), node: None });
-        let proposer = Proposer::new(seat.clone(), clock.clone(), Arc::new(OsRandom));
-        let (watcher, views) = TopologyWatcher::new(seat, TopologyWatchOptions::default());
-        tokio::spawn(watcher.run(CancellationToken::new()));
-        let line = Arc::new(Line { from: None, wires: Arc::clone(wires) });
-        let nodes = Arc::new(StorageNodes::new(None, line, HealthOptions::default()));
-        let store = ReplicatedStore::new(proposer, views, nodes, DamageSink::none(), StoreOptions::default());
+        let store = wires.store(seat, clock.clone(), Arc::new(OsRandom));
         // It writes replicas, whatever the cluster's code.
         let store = store.with_erasure_memory(ErasureMemory::new(0));
         Arc::new(Client {

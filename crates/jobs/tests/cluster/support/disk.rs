@@ -2,17 +2,16 @@
 
 use super::bytes_of;
 use async_trait::async_trait;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use esker_rpc::testing::{self, MemoryStorage};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskState, GroupFilter, ListOrder, Loss, Losses,
-    STAT_MAX, Storage, StorageError, StorageUsage, Wholeness,
-};
-use esker_rpc::{
-    BlobDigest, Headroom, PutKind, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot, testing,
+    BlobBody, BlobDigest, BlobPage, BlobReader, DiskState, GroupFilter, Headroom, ListOrder, Loss, Losses,
+    PutKind, STAT_MAX, Storage, StorageError, StorageUsage, StripeOutcome, StripeTask, StripeWorker as _,
+    Wholeness, WorkerSlot,
 };
 use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
-use futures::StreamExt as _;
-use std::collections::{BTreeMap, BTreeSet};
+use futures::{StreamExt as _, TryStreamExt as _};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
@@ -23,13 +22,11 @@ const LOOKED_AT_FOR_A_PAGE: usize = 50;
 
 #[derive(Default, Debug)]
 struct Held {
-    blobs: BTreeMap<BlobId, Bytes>,
     rotten: BTreeSet<BlobId>,
     /// Shards that a read found rotten. The node no longer claims them.
     suspects: BTreeSet<BlobId>,
     /// Blobs that are only on a disk that is out of use.
     stranded: BTreeSet<BlobId>,
-    fences: BTreeMap<PlacementGroup, PlacementEpoch>,
     /// The times in the names of the blobs that were stored since somebody last asked.
     arrivals: Vec<u64>,
 }
@@ -38,6 +35,7 @@ struct Held {
 pub struct Disk {
     /// Filled by each process that runs on this disk.
     pub worker: WorkerSlot,
+    memory: MemoryStorage,
     held: Mutex<Held>,
     cut_off: AtomicBool,
     full: AtomicBool,
@@ -48,7 +46,6 @@ pub struct Disk {
     /// How often a part was lost.
     losses: AtomicU64,
     pending: watch::Sender<Option<Loss>>,
-    pub deleted: AtomicU64,
     /// Its size in bytes; 0 for no limit.
     pub capacity: AtomicU64,
     /// How often a blob was read, also for its digest.
@@ -90,22 +87,21 @@ impl Disk {
     }
 
     pub fn blobs(&self) -> Vec<BlobId> {
-        self.held.lock().unwrap().blobs.keys().copied().collect()
+        self.memory.blobs().into_iter().map(|(blob, _)| blob).collect()
     }
 
     /// Whether it has exactly these bytes, and would give them.
     pub fn has_whole(&self, blob: BlobId, length: u64) -> bool {
-        let held = self.held.lock().unwrap();
-        !held.rotten.contains(&blob) && held.blobs.get(&blob).is_some_and(|b| *b == bytes_of(blob, length))
+        self.intact(blob).is_some_and(|bytes| bytes == bytes_of(blob, length))
     }
 
     pub fn has(&self, blob: BlobId) -> bool {
-        self.held.lock().unwrap().blobs.contains_key(&blob)
+        self.memory.stored(blob).is_some()
     }
 
     /// The latest state of a placement group that it acknowledged.
     pub fn fenced(&self, group: PlacementGroup) -> Option<PlacementEpoch> {
-        self.held.lock().unwrap().fences.get(&group).copied()
+        self.memory.fenced(group)
     }
 
     /// Lets a blob decay.
@@ -115,30 +111,28 @@ impl Disk {
 
     /// Changes a byte of a blob in a way that the node's own checksums don't notice.
     pub fn falsify(&self, blob: BlobId, at: usize) {
-        let mut held = self.held.lock().unwrap();
-        let mut bytes = held.blobs[&blob].to_vec();
+        let mut bytes = self.memory.stored(blob).unwrap().to_vec();
         bytes[at] ^= 1;
-        held.blobs.insert(blob, bytes.into());
+        self.memory.insert(blob, bytes.into());
     }
 
     /// The bytes that it would give.
     pub fn intact(&self, blob: BlobId) -> Option<Bytes> {
-        let held = self.held.lock().unwrap();
-        held.blobs.get(&blob).filter(|_| !held.rotten.contains(&blob)).cloned()
+        self.memory.stored(blob).filter(|_| !self.held.lock().unwrap().rotten.contains(&blob))
     }
 
     pub fn live_bytes(&self) -> u64 {
-        self.held.lock().unwrap().blobs.values().map(|bytes| bytes.len() as u64).sum()
+        self.memory.blobs().iter().map(|(_, length)| *length as u64).sum()
     }
 
     /// Loses a blob.
     pub fn lose(&self, blob: BlobId) {
-        self.held.lock().unwrap().blobs.remove(&blob);
+        self.memory.remove(blob);
     }
 
     /// Loses a part of what it holds, as a node does that starts without one of its disks.
     pub fn lose_part(&self, lost: impl Fn(BlobId) -> bool) {
-        self.held.lock().unwrap().blobs.retain(|blob, _| !lost(*blob));
+        self.blobs().into_iter().filter(|blob| lost(*blob)).for_each(|blob| self.lose(blob));
         let loss = Loss(self.losses.fetch_add(1, Ordering::SeqCst) + 1);
         self.pending.send_replace(Some(loss));
     }
@@ -169,7 +163,7 @@ impl Disk {
 
     /// Puts a blob there as a gateway would that never committed it.
     pub fn plant(&self, blob: BlobId, length: u64) {
-        self.held.lock().unwrap().blobs.insert(blob, bytes_of(blob, length));
+        self.memory.insert(blob, bytes_of(blob, length));
     }
 
     fn check_writable(&self) -> Result<(), StorageError> {
@@ -179,44 +173,13 @@ impl Disk {
         }
     }
 
-    fn check(&self, blob: BlobId, kind: PutKind) -> Result<(), StorageError> {
-        let Some(fence) = kind.fence() else { return Ok(()) };
-        let held = self.held.lock().unwrap();
-        match fence.group.and_heirs(blob).filter_map(|group| held.fences.get(&group)).max() {
-            Some(known) if *known > fence.epoch => Err(StorageError::Stale(*known)),
-            _ => Ok(()),
-        }
-    }
-
-    fn page(&self, filter: Option<&GroupFilter>, after: Option<BlobId>, limit: usize) -> BlobPage {
-        let held = self.held.lock().unwrap();
-        let position = |blob: BlobId| ListOrder::of(filter).position(blob);
-        let is_later = |blob: BlobId| after.is_none_or(|after| position(blob) > position(after));
-        let mut rest: Vec<_> = held.blobs.iter().filter(|(blob, _)| is_later(**blob)).collect();
-        if let Some(filter) = filter.filter(|filter| filter.order == ListOrder::Hash) {
-            rest.retain(|(blob, _)| filter.holds(**blob));
-            rest.sort_by_cached_key(|(blob, _)| position(**blob));
-        }
-        let mut rest = rest.into_iter();
-        let looked_at: Vec<_> = rest.by_ref().take(limit.min(LOOKED_AT_FOR_A_PAGE)).collect();
-        let next = rest.next().and_then(|_| looked_at.last()).map(|(blob, _)| **blob);
-        let wanted =
-            looked_at.into_iter().filter(|(blob, _)| filter.is_none_or(|filter| filter.holds(**blob)));
-        let blobs =
-            wanted.map(|(blob, bytes)| BlobInfo { blob: *blob, length: bytes.len() as u64 }).collect();
-        BlobPage { blobs, next, wholeness: self.wholeness() }
-    }
-
-    async fn store(&self, blob: BlobId, kind: PutKind, mut body: BlobBody) -> Result<u64, StorageError> {
-        kind.check(blob)?;
-        self.check(blob, kind)?;
-        let mut bytes = BytesMut::new();
-        while let Some(piece) = body.next().await {
-            let Ok(piece) = piece.map_err(|BodyAborted| ()) else { return Err(StorageError::Aborted) };
+    async fn store(&self, blob: BlobId, kind: PutKind, body: BlobBody) -> Result<u64, StorageError> {
+        let body: BlobBody = Box::pin(body.and_then(|piece| async move {
             assert!(!piece.is_empty() && piece.len() <= PIECE_BYTES);
-            bytes.extend_from_slice(&piece);
             tokio::task::yield_now().await;
-        }
+            Ok(piece)
+        }));
+        let bytes = self.memory.receive(blob, kind, body).await?;
         let _ = self.puts_held.subscribe().wait_for(|held| !held).await;
         let capacity = self.capacity.load(Ordering::SeqCst);
         if self.full.load(Ordering::SeqCst)
@@ -225,13 +188,8 @@ impl Disk {
             return Err(StorageError::Full);
         }
         self.check_writable()?;
-        self.check(blob, kind)?;
+        let length = self.memory.commit(blob, kind, bytes)?;
         let mut held = self.held.lock().unwrap();
-        if held.blobs.get(&blob).is_some_and(|old| old.len() != bytes.len()) {
-            return Err(StorageError::Exists);
-        }
-        let length = bytes.len() as u64;
-        held.blobs.insert(blob, bytes.freeze());
         held.arrivals.push(blob.data.millis());
         held.rotten.remove(&blob);
         Ok(length)
@@ -244,36 +202,23 @@ impl Storage for Disk {
         self.store(blob, PutKind::Replica(fence), body).await
     }
 
-    async fn put_shard(
-        &self,
-        shard: BlobId,
-        headroom: Headroom,
-        body: BlobBody,
-    ) -> Result<u64, StorageError> {
-        self.store(shard, PutKind::Shard(headroom), body).await
+    async fn put_shard(&self, shard: BlobId, room: Headroom, body: BlobBody) -> Result<u64, StorageError> {
+        self.store(shard, PutKind::Shard(room), body).await
     }
 
     async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
-        let length = self.held.lock().unwrap().blobs.get(&blob).map_or(1, |bytes| bytes.len() as u64);
-        BlobDigest::read(self.get(blob, ByteRange { first: 0, last: length.saturating_sub(1) }).await?).await
+        let last = self.memory.stored(blob).map_or(0, |bytes| bytes.len().saturating_sub(1) as u64);
+        BlobDigest::read(self.get(blob, ByteRange { first: 0, last }).await?).await
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
         tokio::task::yield_now().await;
         self.reads.fetch_add(1, Ordering::SeqCst);
-        let mut held = self.held.lock().unwrap();
-        let absent = || match self.wholeness() {
-            Wholeness::Whole => StorageError::NotFound,
-            Wholeness::Lacking => StorageError::Unavailable("a disk is out".to_owned()),
-        };
-        let bytes = held.blobs.get(&blob).cloned().ok_or_else(absent)?;
-        let (first, last) = (usize::try_from(range.first).unwrap(), usize::try_from(range.last).unwrap());
-        if last >= bytes.len() {
-            return Err(StorageError::OutOfRange);
+        if !self.is_whole() && !self.has(blob) {
+            return Err(StorageError::Unavailable("a disk is out".to_owned()));
         }
-        let bytes = bytes.slice(first..=last);
-        let mut pieces: Vec<Result<Bytes, StorageError>> =
-            bytes.chunks(PIECE_BYTES).map(|piece| Ok(bytes.slice_ref(piece))).collect();
+        let mut pieces: Vec<_> = self.memory.get(blob, range).await?.collect().await;
+        let mut held = self.held.lock().unwrap();
         if held.rotten.contains(&blob) {
             held.suspects.extend(blob.data.is_shard().then_some(blob));
             pieces.pop();
@@ -286,9 +231,7 @@ impl Storage for Disk {
         self.check_writable()?;
         let mut held = self.held.lock().unwrap();
         for blob in blobs {
-            if held.blobs.remove(blob).is_some() {
-                self.deleted.fetch_add(1, Ordering::SeqCst);
-            }
+            self.memory.remove(*blob);
             held.rotten.remove(blob);
             held.stranded.remove(blob);
         }
@@ -300,7 +243,7 @@ impl Storage for Disk {
         self.looked_up.fetch_add(blobs.len() as u64, Ordering::SeqCst);
         tokio::task::yield_now().await;
         let held = self.held.lock().unwrap();
-        let claimed = |blob: &BlobId| held.blobs.get(blob).filter(|_| !held.suspects.contains(blob));
+        let claimed = |blob: &BlobId| self.memory.stored(*blob).filter(|_| !held.suspects.contains(blob));
         Ok(blobs.iter().map(|blob| claimed(blob).map(|bytes| bytes.len() as u64)).collect())
     }
 
@@ -311,7 +254,10 @@ impl Storage for Disk {
         limit: usize,
     ) -> Result<BlobPage, StorageError> {
         tokio::task::yield_now().await;
-        let page = self.page(filter, after, limit);
+        let by_hash = filter.filter(|filter| filter.order == ListOrder::Hash);
+        let mut page = self.memory.list(by_hash, after, limit.min(LOOKED_AT_FOR_A_PAGE)).await?;
+        page.blobs.retain(|info| filter.is_none_or(|filter| filter.holds(info.blob)));
+        page.wholeness = self.wholeness();
         self.listed.fetch_add(page.blobs.len() as u64, Ordering::SeqCst);
         self.lists_waiting.fetch_add(1, Ordering::SeqCst);
         let _ = self.lists_held.subscribe().wait_for(|held| !held).await;
@@ -320,28 +266,14 @@ impl Storage for Disk {
     }
 
     async fn fence(&self, fences: &[Fence]) -> Result<(), StorageError> {
-        let mut held = self.held.lock().unwrap();
-        for fence in fences {
-            let known = held.fences.entry(fence.group).or_insert(fence.epoch);
-            *known = fence.epoch.max(*known);
-        }
-        Ok(())
+        self.memory.fence(fences).await
     }
 
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
-        let (live_bytes, capacity_bytes) = (self.live_bytes(), self.capacity.load(Ordering::SeqCst));
-        let (held, free_bytes) = (self.held.lock().unwrap(), capacity_bytes.saturating_sub(live_bytes));
+        let (usage, capacity_bytes) = (self.memory.usage().await?, self.capacity.load(Ordering::SeqCst));
+        let free_bytes = capacity_bytes.saturating_sub(usage.live_bytes);
         let disk = if self.check_writable().is_ok() { DiskState::Sound } else { DiskState::Retired };
-        let (blobs, wholeness) = (held.blobs.len() as u64, self.wholeness());
-        Ok(StorageUsage {
-            capacity_bytes,
-            free_bytes,
-            blobs,
-            live_bytes,
-            disk,
-            wholeness,
-            ..StorageUsage::default()
-        })
+        Ok(StorageUsage { capacity_bytes, free_bytes, disk, wholeness: self.wholeness(), ..usage })
     }
 
     async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {

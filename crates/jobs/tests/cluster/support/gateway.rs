@@ -2,17 +2,13 @@
 
 use super::TokioClock;
 use super::index::{Index, Seat};
-use super::world::{Line, Wires};
+use super::world::Wires;
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_cluster::{
-    DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
-    TopologyWatcher,
-};
+use esker_cluster::ReplicatedStore;
 use esker_env::SeededRandom;
 use esker_index::command::{CommandBody, ErasureCommand};
 use esker_index::outcome::{Outcome, Written};
-use esker_index::query::{Answer, Query};
 use esker_index::records::{Attachments, StripeRecord};
 use esker_objects::data::{CopyDigests, Source};
 use esker_objects::find_version::Wanted;
@@ -20,19 +16,19 @@ use esker_objects::identities::NoIdentityKey;
 use esker_objects::route::BucketRef;
 use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_objects::{Components, Objects, Settings};
+use esker_rpc::testing::{self, Faulty};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, Proposal, Proposer, PutHint,
-    StorageError, StoredBlob, Unconfirmed,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, Proposal, PutHint, StorageError,
+    StoredBlob, Unconfirmed,
 };
 use esker_s3::S3Error;
 use esker_s3::request::ObjectHeaders;
-use esker_types::{BlobId, BucketName, ByteRange, FormatLevel, GroupId, ObjectKey, WriteCondition};
+use esker_types::{BlobId, BucketName, ByteRange, GroupId, ObjectKey, WriteCondition};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
 
 pub struct Gateway {
     objects: Arc<Objects>,
@@ -40,21 +36,11 @@ pub struct Gateway {
     pub blobs: Arc<Blobs>,
 }
 
-/// What happens to `StageStripes` commands.
-#[derive(Clone, Copy, Debug, Default)]
-pub enum Staging {
-    #[default]
-    Works,
-    /// They are applied, but their replies are lost.
-    Unanswered,
-    /// They don't reach the index.
-    Unavailable,
-}
-
 /// The gateway's way to the index.
 pub struct Link {
-    pub seat: Seat,
-    pub staging: Mutex<Staging>,
+    pub seat: Arc<Seat>,
+    /// The way of `StageStripes` commands.
+    pub staging: Faulty<Seat, MetadataError>,
     /// Every try of every command.
     pub proposals: Mutex<Vec<Proposal>>,
 }
@@ -88,15 +74,10 @@ fn names() -> (BucketName, ObjectKey) {
 
 impl Gateway {
     pub(super) fn new(index: &Arc<Index>, wires: &Arc<Wires>, clock: &Arc<TokioClock>) -> Gateway {
-        let seat = Seat { index: Arc::clone(index), node: None };
-        let link = Arc::new(Link { seat, staging: Mutex::default(), proposals: Mutex::default() });
+        let seat = Arc::new(Seat { index: Arc::clone(index), node: None });
+        let link = Arc::new(Link { staging: Faulty::new(seat.clone()), seat, proposals: Mutex::default() });
         let random = Arc::new(SeededRandom::new(77));
-        let (watcher, views) = TopologyWatcher::new(link.clone(), TopologyWatchOptions::default());
-        tokio::spawn(watcher.run(CancellationToken::new()));
-        let line = Arc::new(Line { from: None, wires: Arc::clone(wires) });
-        let nodes = Arc::new(StorageNodes::new(None, line, HealthOptions::default()));
-        let proposer = Proposer::new(link.clone(), clock.clone(), random.clone());
-        let store = ReplicatedStore::new(proposer, views, nodes, DamageSink::none(), StoreOptions::default());
+        let store = wires.store(link.clone(), clock.clone(), random.clone());
         let blobs = Arc::new(Blobs { store, stall: Mutex::default(), read_backs: AtomicUsize::new(0) });
         let components = Components {
             metadata: link.clone(),
@@ -182,30 +163,15 @@ impl Drop for Upload {
 }
 
 #[async_trait]
-impl Metadata for Link {
+impl testing::MetadataDelegate for Link {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.seat
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         self.proposals.lock().unwrap().push(proposal.clone());
-        let fate = if stages(&proposal) { *self.staging.lock().unwrap() } else { Staging::Works };
-        match fate {
-            Staging::Works => self.seat.propose(group, proposal).await,
-            Staging::Unanswered => {
-                let _ = self.seat.propose(group, proposal).await;
-                Err(MetadataError::Unknown("injected".to_owned()))
-            }
-            Staging::Unavailable => Err(MetadataError::Unavailable("injected".to_owned())),
-        }
-    }
-
-    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.seat.query(group, query).await
-    }
-
-    fn leads(&self, _: GroupId) -> bool {
-        false
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.seat.level(group)
+        let way: &dyn Metadata = if stages(&proposal) { &self.staging } else { self.inner() };
+        way.propose(group, proposal).await
     }
 }
 

@@ -2,25 +2,21 @@
 
 use async_trait::async_trait;
 use esker_env::Clock;
-use esker_index::command::{Command, CommandBody, ErasureCommand, RaiseLevel, SetStripes};
+use esker_index::command::{CommandBody, ErasureCommand, SetStripes};
 use esker_index::invariants;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetGroupSummary, GetTopology, GroupSummary, Query, QuerySpec, Topology};
-use esker_index::rows::MemoryRows;
+use esker_rpc::testing::{self, MemoryMetadata};
 use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{FormatLevel, GroupId, NodeId, RequestId};
-use std::collections::BTreeMap;
+use esker_types::{FormatLevel, GroupId, NodeId};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
-use uuid::Uuid;
 
 pub struct Index {
-    clock: Arc<dyn Clock>,
-    groups: Mutex<BTreeMap<GroupId, MemoryRows>>,
+    memory: MemoryMetadata,
     leader: Mutex<Option<NodeId>>,
-    requests: Mutex<u128>,
     silent: Mutex<Option<GroupId>>,
     /// The node whose `SetStripes` wait before they are applied.
     stalled: watch::Sender<Option<NodeId>>,
@@ -32,16 +28,9 @@ pub struct Index {
 
 impl Index {
     pub fn new(clock: Arc<dyn Clock>) -> Arc<Index> {
-        Arc::new(Index {
-            clock,
-            groups: Mutex::default(),
-            leader: Mutex::default(),
-            requests: Mutex::default(),
-            silent: Mutex::default(),
-            stalled: watch::Sender::new(None),
-            stripe_commands: Mutex::default(),
-            loses_stripe_replies: AtomicBool::new(false),
-        })
+        let memory = MemoryMetadata::new(clock);
+        let (leader, silent, stalled, stripe_commands, loses_stripe_replies) = Default::default();
+        Arc::new(Index { memory, leader, silent, stalled, stripe_commands, loses_stripe_replies })
     }
 
     /// Which node leads all groups.
@@ -73,25 +62,11 @@ impl Index {
     }
 
     pub fn apply(&self, group: GroupId, body: CommandBody) -> Outcome {
-        let mut requests = self.requests.lock().unwrap();
-        *requests += 1;
-        let now = self.clock.now();
-        let request = RequestId(Uuid::from_u128(*requests));
-        let command = Command { request, deadline: now.plus_millis(30_000), proposed_at: now, body };
-        drop(requests);
-        self.run(group, &command)
-    }
-
-    fn run(&self, group: GroupId, command: &Command) -> Outcome {
-        // Through its stored form, as a log would.
-        let command = Command::decode(command.encode()).unwrap();
-        let mut groups = self.groups.lock().unwrap();
-        esker_index::apply(groups.entry(group).or_default(), group, &command).unwrap()
+        self.memory.apply(group, body)
     }
 
     pub fn ask<Q: QuerySpec>(&self, query: &Q) -> Q::Answer {
-        let mut groups = self.groups.lock().unwrap();
-        query.answer(groups.entry(GroupId::DIRECTORY).or_default()).unwrap()
+        query.answer(self.memory.rows().entry(GroupId::DIRECTORY).or_default()).unwrap()
     }
 
     pub fn topology(&self) -> Topology {
@@ -103,18 +78,17 @@ impl Index {
     }
 
     pub fn level(&self, group: GroupId) -> FormatLevel {
-        esker_index::level(self.groups.lock().unwrap().entry(group).or_default()).unwrap()
+        self.memory.level(group)
     }
 
     pub fn raise_level(&self, level: FormatLevel) {
-        self.apply(GroupId::DIRECTORY, RaiseLevel { level }.into()).unwrap();
+        self.memory.raise_level_to(level);
         assert_eq!(self.level(GroupId::DIRECTORY), level);
     }
 
     /// Checks what must always hold of the rows.
     pub fn check(&self) {
-        let groups = self.groups.lock().unwrap();
-        for rows in groups.values() {
+        for rows in self.memory.rows().values() {
             invariants::check(rows).unwrap();
         }
     }
@@ -127,20 +101,22 @@ pub struct Seat {
 }
 
 #[async_trait]
-impl Metadata for Seat {
+impl testing::MetadataDelegate for Seat {
+    fn inner(&self) -> &dyn Metadata {
+        &self.index.memory
+    }
+
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         self.index.reach(group).await?;
-        let Proposal { request, deadline, body } = proposal;
         let mut is_reply_lost = false;
-        if let CommandBody::Erasure(ErasureCommand::SetStripes(command)) = &body {
+        if let CommandBody::Erasure(ErasureCommand::SetStripes(command)) = &proposal.body {
             self.index.stripe_commands.lock().unwrap().push(command.clone());
             let _ =
                 self.index.stalled.subscribe().wait_for(|node| node.is_none() || *node != self.node).await;
             is_reply_lost = self.index.loses_stripe_replies.load(Ordering::SeqCst);
         }
-        let command = Command { request, deadline, proposed_at: self.index.clock.now(), body };
         tokio::task::yield_now().await;
-        let outcome = self.index.run(group, &command);
+        let outcome = self.inner().propose(group, proposal).await?;
         tokio::task::yield_now().await;
         if is_reply_lost { Err(MetadataError::Unknown("the reply was lost".to_owned())) } else { Ok(outcome) }
     }
@@ -148,19 +124,12 @@ impl Metadata for Seat {
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
         self.index.reach(group).await?;
         tokio::task::yield_now().await;
-        let answer = {
-            let mut groups = self.index.groups.lock().unwrap();
-            esker_index::answer(groups.entry(group).or_default(), &query).unwrap()
-        };
+        let answer = self.inner().query(group, query).await?;
         tokio::task::yield_now().await;
         Ok(answer)
     }
 
     fn leads(&self, _group: GroupId) -> bool {
         self.node.is_some() && self.index.leader() == self.node
-    }
-
-    fn level(&self, group: GroupId) -> FormatLevel {
-        self.index.level(group)
     }
 }

@@ -9,7 +9,7 @@ mod world;
 
 pub use client::Client;
 pub use disk::Disk;
-pub use gateway::{Gateway, Staging, Upload};
+pub use gateway::{Gateway, Upload};
 pub use index::Index;
 pub use world::{Options, World};
 

@@ -9,12 +9,12 @@ use esker_cluster::{
     Damage, DamageSink, Dial, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions,
     TopologyWatchOptions, TopologyWatcher,
 };
-use esker_env::{Clock, OsRandom};
+use esker_env::{Clock, OsRandom, Random};
 use esker_index::command::{Reclaim, RegisterNode, SetNodeState};
 use esker_index::outcome::{Done, Step};
 use esker_index::query::{GarbageWork, ListGarbage, PlacementState};
 use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, RaftMembers, WalkTiming};
-use esker_rpc::{Proposer, Storage};
+use esker_rpc::{Metadata, Proposer, Storage};
 use esker_types::{
     BlobId, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState, PlacementGroup, Timestamp,
 };
@@ -35,6 +35,21 @@ pub struct Wires {
 }
 
 impl Wires {
+    /// The blob store of a process that is no node.
+    pub fn store(
+        self: &Arc<Self>,
+        index: Arc<dyn Metadata>,
+        clock: Arc<dyn Clock>,
+        random: Arc<dyn Random>,
+    ) -> ReplicatedStore {
+        let (watcher, views) = TopologyWatcher::new(index.clone(), TopologyWatchOptions::default());
+        tokio::spawn(watcher.run(CancellationToken::new()));
+        let line = Arc::new(Line { from: None, wires: Arc::clone(self) });
+        let nodes = Arc::new(StorageNodes::new(None, line, HealthOptions::default()));
+        let proposer = Proposer::new(index, clock, random);
+        ReplicatedStore::new(proposer, views, nodes, DamageSink::none(), StoreOptions::default())
+    }
+
     pub fn disk(&self, node: NodeId) -> Arc<Disk> {
         Arc::clone(&self.disks.lock().unwrap()[&node])
     }
@@ -147,8 +162,7 @@ impl World {
     pub fn restart(&mut self, node: NodeId) {
         let disk = self.disk(node);
         disk.set_cut_off(false);
-        let seat: Arc<dyn esker_rpc::Metadata> =
-            Arc::new(Seat { index: Arc::clone(&self.index), node: Some(node) });
+        let seat: Arc<dyn Metadata> = Arc::new(Seat { index: Arc::clone(&self.index), node: Some(node) });
         let (watcher, views) = TopologyWatcher::new(Arc::clone(&seat), TopologyWatchOptions::default());
         let stop = CancellationToken::new();
         let watcher = tokio::spawn(watcher.run(stop.clone()));
