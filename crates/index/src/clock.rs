@@ -18,6 +18,8 @@ const AGREEMENT_MILLIS: u64 = HOUR_MILLIS;
 const AHEAD_MILLIS_MAX: u64 = 2 * HOUR_MILLIS;
 /// A longer gap between commands is a jump: more than a night's downtime, less than a wrong date.
 const GAP_MILLIS_MAX: u64 = 20 * HOUR_MILLIS;
+/// How much the clock may gain on the monotonic clock, in any number of steps, before that is a jump.
+const GAIN_MILLIS_MAX: u64 = 5 * 60_000;
 
 /// Whether `time` can only have come from a clock that disagrees with `now`.
 pub fn is_far_ahead(time: Timestamp, now: Timestamp) -> bool {
@@ -74,9 +76,12 @@ impl GroupClock {
         Timestamp(self.time.0.saturating_sub(self.jump().map_or(0, Leap::micros)))
     }
 
-    /// The group's time, unless it includes an unconfirmed jump or jumps are not being detected.
-    pub fn confirmed_time(self) -> Option<Timestamp> {
-        self.history.filter(|history| history.jump.is_none()).map(|_| self.time)
+    /// The time with which this group can confirm another's: none if it includes a jump, or jumps are not being detected.
+    pub fn witness_for(self, other: GroupClock) -> Option<Timestamp> {
+        // The other group may have logged a small jump a moment before this one does.
+        let has_yet_to_see =
+            |jump: Leap| agree(self.time, jump.to) && self.time.plus_millis(GAIN_MILLIS_MAX) < jump.to;
+        (self.history?.jump.is_none() && !other.jump().is_some_and(has_yet_to_see)).then_some(self.time)
     }
 
     /// What is wrong with the group's time while the machines' clocks show `reading`.
@@ -96,8 +101,9 @@ impl GroupClock {
             let Leap { from, to } = jump.unwrap_or(Leap { from: self.time, to: self.time });
             jump = Some(Leap { from, to: Timestamp(to.0.saturating_add(time.0 - self.time.0)) });
         }
-        // A clock is believed once it has gone uncorrected for as long as it jumped.
-        let jump = jump.filter(|jump| time.0 < jump.to.0.saturating_add(jump.micros()));
+        // A clock is believed once it has gone uncorrected for as long as it jumped, and long enough for somebody to notice.
+        let jump =
+            jump.filter(|jump| time.0 < jump.to.0.saturating_add(jump.micros().max(GAP_MILLIS_MAX * 1000)));
         GroupClock { time, history: self.history.map(|history| ClockHistory { jump, ..history }) }
     }
 
@@ -110,6 +116,12 @@ impl GroupClock {
         } else {
             (self.history.is_none() || date > self.time.plus_millis(TICK_MILLIS)).then_some(AdjustTime::Tick)
         }
+    }
+
+    /// What must be committed before a command dated `date`, if the monotonic clock says that the time is only `measured`.
+    pub fn due_by_measure(self, date: Timestamp, measured: Timestamp) -> Option<AdjustTime> {
+        (self.history.is_some() && date > measured.plus_millis(GAIN_MILLIS_MAX))
+            .then(|| AdjustTime::Doubt(GroupClock { time: measured, ..self }.expiry_time()))
     }
 
     /// The state of `group` after an adjustment.
@@ -125,9 +137,15 @@ impl GroupClock {
             AdjustTime::Confirm(_) => (self.time, None),
             AdjustTime::Retract(reading) if self.is_jump_refuted_by(reading) => {
                 let rest = Leap { from: self.expiry_time(), to: reading.plus_millis(margin) };
-                (rest.to, (rest.to > rest.from.plus_millis(GAP_MILLIS_MAX)).then_some(rest))
+                // A jump that is shorter than a gap was measured, so what is left of it can't be downtime.
+                let was_measured = self.time <= rest.from.plus_millis(GAP_MILLIS_MAX);
+                let plausible = if was_measured { AGREEMENT_MILLIS } else { GAP_MILLIS_MAX };
+                (rest.to, (rest.to > rest.from.plus_millis(plausible)).then_some(rest))
             }
-            AdjustTime::Retract(_) | AdjustTime::Tick => (self.time, self.jump()),
+            AdjustTime::Doubt(limit) if limit < self.expiry_time() => {
+                (self.time, Some(Leap { from: limit, to: self.time }))
+            }
+            AdjustTime::Retract(_) | AdjustTime::Doubt(_) | AdjustTime::Tick => (self.time, self.jump()),
         };
         let set_back = (time < self.time).then_some(Leap { from: self.time, to: time }).or(self.set_back());
         GroupClock { time, history: Some(ClockHistory { jump, set_back }) }
@@ -186,7 +204,11 @@ impl ClockDoubt {
 impl fmt::Display for ClockDoubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let hours = (self.seconds() + 1800) / 3600;
-        let (count, unit) = if hours < 48 { (hours, "hours") } else { (hours / 24, "days") };
+        let (count, unit) = match hours {
+            0..2 => (self.seconds() / 60, "minutes"),
+            2..48 => (hours, "hours"),
+            _ => (hours / 24, "days"),
+        };
         match self {
             ClockDoubt::Jumped(_) => {
                 write!(f, "the clock jumped {count} {unit} ahead, or the store was off that long")

@@ -189,9 +189,9 @@ fn apply_until(
         return Ok(first);
     }
     let mut record: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
-    // If the clock really returns to the abandoned time, the leader commits a tick first.
+    // If the clock really returns to the abandoned time, the leader commits one of these first.
     if record.clock().is_abandoned(command.proposed_at)
-        && command.body.time_adjustment() != Some(AdjustTime::Tick)
+        && !matches!(command.body.time_adjustment(), Some(AdjustTime::Tick | AdjustTime::Doubt(_)))
     {
         refuse!(Refusal::DeadlineTooLate);
     }

@@ -7,7 +7,7 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::rows::Rows;
 use esker_types::{FormatLevel, Timestamp};
 
-/// Proposed only by metadata nodes, when [`GroupClock::due`](crate::clock::GroupClock::due) says so.
+/// Proposed only by metadata nodes, when [`GroupClock`](crate::clock::GroupClock) says that it is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdjustTime {
     /// Only moves the time on. The first one starts the detection of jumps.
@@ -16,6 +16,8 @@ pub enum AdjustTime {
     Retract(Timestamp),
     /// This time is right: confirms a jump up to it, and sets back a time that is far ahead of it.
     Confirm(Timestamp),
+    /// The clock has outrun the leader's monotonic clock: all beyond this expiry time is an unconfirmed jump.
+    Doubt(Timestamp),
 }
 
 impl CommandBody {
@@ -37,6 +39,7 @@ impl Payload for AdjustTime {
             AdjustTime::Tick => w.u8(0),
             AdjustTime::Retract(reading) => w.u8(1).time(reading),
             AdjustTime::Confirm(reading) => w.u8(2).time(reading),
+            AdjustTime::Doubt(limit) => w.u8(3).time(limit),
         };
     }
 
@@ -45,6 +48,7 @@ impl Payload for AdjustTime {
             0 => Ok(AdjustTime::Tick),
             1 => r.time().map(AdjustTime::Retract),
             2 => r.time().map(AdjustTime::Confirm),
+            3 => r.time().map(AdjustTime::Doubt),
             _ => Err(r.malformed()),
         }
     }

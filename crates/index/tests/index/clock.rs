@@ -206,6 +206,41 @@ fn upkeep_does_not_wait_for_an_abandoned_time() {
     assert!(matches!(run(&mut group, receive(1)), Done::Received(receipts) if receipts.len() == 1));
 }
 
+/// Steps the clock under a running leader, whose adjustment is logged twice.
+fn step(group: &mut Group, millis: u64) {
+    let measured = group.now;
+    group.now = measured.plus_millis(millis);
+    let doubt = clock(group).due_by_measure(group.now, measured).expect("it is a jump");
+    let logged = dated(group, doubt.into());
+    assert_eq!(Command::decode(logged.encode()), Ok(logged));
+    run(group, doubt);
+    run(group, doubt);
+}
+
+#[test]
+fn measured_jumps_count_only_twenty_hours_after_the_last() {
+    let mut group = ticking();
+    for jumps in 1..=3 {
+        step(&mut group, HOUR);
+        skip(&mut group, 19 * HOUR);
+        assert_eq!(clock(&group).doubt(group.now), Some(ClockDoubt::Jumped(jumps * 3600)));
+    }
+    skip(&mut group, HOUR);
+    assert_eq!(clock(&group).doubt(group.now), None);
+}
+
+#[test]
+fn a_measured_jump_is_confirmed_neither_by_a_group_that_missed_it_nor_by_a_partial_correction() {
+    let mut group = ticking();
+    let before = clock(&group);
+    step(&mut group, HOUR / 4);
+    assert_eq!(before.witness_for(clock(&group)), None);
+    assert_eq!(before.advanced(group.now).witness_for(clock(&group)), Some(group.now));
+    step(&mut group, 10 * HOUR);
+    read_clock(&mut group, before.time.plus_millis(5 * HOUR), None);
+    assert_eq!(clock(&group).expiry_time(), before.time);
+}
+
 proptest! {
     #[test]
     fn whatever_years_the_clock_shows_expiry_keeps_to_real_time_and_the_right_clock_heals(

@@ -11,12 +11,14 @@
 
 mod floor;
 mod samples;
+mod stopwatch;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use esker_env::Clock;
+use esker_index::command::AdjustTime;
 use esker_types::{GroupId, NodeId, Timestamp};
 use openraft::ServerState;
 
@@ -26,6 +28,7 @@ use crate::rows::GroupRows;
 use floor::Floor;
 use samples::{RoundTrip, differ};
 pub(crate) use samples::{Samples, Trust};
+use stopwatch::Stopwatch;
 
 /// What a leader tells its followers about the time.
 #[derive(Clone, Copy, Debug, Default)]
@@ -58,6 +61,7 @@ pub(crate) struct GroupTime {
     anchor: Mutex<Option<(Reading, Duration)>>,
     /// How late it is at least, by what was applied.
     floor: Floor,
+    stopwatch: Mutex<Stopwatch>,
 }
 
 impl fmt::Debug for GroupTime {
@@ -74,7 +78,7 @@ impl GroupTime {
         rows: Arc<GroupRows>,
     ) -> GroupTime {
         let (replica, anchor, floor) = (OnceLock::new(), Mutex::default(), Floor::default());
-        GroupTime { own, clock, samples, rows, replica, anchor, floor }
+        GroupTime { own, clock, samples, rows, replica, anchor, floor, stopwatch: Mutex::default() }
     }
 
     /// Says whose time it is.
@@ -95,12 +99,13 @@ impl GroupTime {
 
     /// Whether this node's clock may date what it leads; none if it does not lead.
     pub(crate) fn judge(&self) -> Option<Trust> {
-        let voters: Vec<NodeId> = self.replica.get()?.look(|metrics| match metrics.state {
+        let voters: Option<Vec<NodeId>> = self.replica.get()?.look(|metrics| match metrics.state {
             // Most requests ask for the time, and alone it has nothing to compare with.
-            ServerState::Leader if votes_alone(metrics) => Some(vec![self.own]),
-            ServerState::Leader => Some(metrics.membership_config.voter_ids().map(NodeId).collect()),
+            ServerState::Leader if votes_alone(metrics) => Some(None),
+            ServerState::Leader => Some(Some(metrics.membership_config.voter_ids().map(NodeId).collect())),
             _ => None,
         })?;
+        let Some(voters) = voters else { return Some(Trust::Trusted) };
         Some(self.samples.judge(self.own, self.clock.now(), self.clock.monotonic(), voters))
     }
 
@@ -121,6 +126,20 @@ impl GroupTime {
         let reading = Reading { time, ahead_micros: time.0.saturating_sub(time_of_day.0) };
         self.follow(reading);
         Some(reading)
+    }
+
+    /// What this node must commit as the leader, if the clock has jumped and the log does not say so yet. A follower calls
+    /// this regularly too, since a jump of all clocks may make it the leader.
+    pub(crate) fn unlogged_jump(&self) -> Option<AdjustTime> {
+        // Everything is read under the lock, or a time from before a jump could restart the stopwatch after it.
+        let mut stopwatch = self.stopwatch.lock().unwrap_or_else(PoisonError::into_inner);
+        let logged = self.rows.clock();
+        let history = logged.history?;
+        let Some(now) = self.leader_time() else {
+            stopwatch.follow(self.anchored()?.time, self.clock.monotonic(), history);
+            return None;
+        };
+        logged.due_by_measure(now, stopwatch.read(now, self.clock.monotonic(), history))
     }
 
     /// Takes the group's time from its leader.

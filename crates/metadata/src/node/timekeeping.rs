@@ -31,10 +31,12 @@ impl Group {
                 let reading = self.time().local_now();
                 (reading, self.witness(reading))
             }
-            Some(directory) => (directory.time().now(), directory.rows().clock().confirmed_time()),
+            Some(directory) => {
+                (directory.time().now(), directory.rows().clock().witness_for(self.rows().clock()))
+            }
             None => (date, None),
         };
-        self.rows().clock().due(date, reading, witness)
+        self.time().unlogged_jump().or_else(|| self.rows().clock().due(date, reading, witness))
     }
 
     /// The time that the operator vouches for, through this node's settings.
@@ -60,7 +62,7 @@ impl Group {
         };
         if let Some(adjustment) = self.due_adjustment(self.time().now(), Some(directory)).filter(is_own) {
             match self.propose_own(adjustment.into()).await {
-                Ok(outcome) => self.log_adjustment(adjustment, &outcome),
+                Ok(outcome) => self.note_adjustment(adjustment, &outcome),
                 Err(error) => {
                     tracing::debug!(group, %error, "can't adjust the group's time; trying again later");
                 }
@@ -82,15 +84,17 @@ impl Group {
         if let Some(adjustment) = self.due_adjustment(now, None) {
             let dated = Command::date(self.own_command(adjustment.into(), now).encode(), now);
             let outcome = self.commit(dated, left).await?;
-            self.log_adjustment(adjustment, &outcome);
+            self.note_adjustment(adjustment, &outcome);
         }
         Ok(())
     }
 
-    fn log_adjustment(&self, adjustment: AdjustTime, outcome: &Outcome) {
+    fn note_adjustment(&self, adjustment: AdjustTime, outcome: &Outcome) {
+        // This restarts the measurement now, which would otherwise miss a jump before the next command.
+        self.time().unlogged_jump();
         let group = self.id().0;
         match (adjustment, outcome) {
-            (AdjustTime::Tick, _) | (_, Err(_)) => {}
+            (AdjustTime::Tick | AdjustTime::Doubt(_), _) | (_, Err(_)) => {}
             (AdjustTime::Retract(_), Ok(_)) => {
                 tracing::info!(group, "the clock was corrected; the store's time was set back to it");
             }

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use esker_env::{Clock, SystemClock};
-use esker_index::query::GetGroupSummary;
+use esker_index::command::RaiseLevel;
+use esker_index::query::{GetGroupClock, GetGroupSummary};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, Proposal};
-use esker_types::{BucketId, Timestamp};
+use esker_types::{BucketId, FormatLevel, Timestamp};
 use tokio::time::Instant;
 
 use crate::tests::nodes::Cluster;
@@ -130,5 +131,24 @@ async fn a_lone_nodes_time_goes_on_slowly_when_its_clock_was_ahead_and_is_set_ri
     let passed = Duration::from_micros(group_time(&client).await.0 - before.0);
     assert!(passed >= Duration::from_millis(99), "only {passed:?}");
     assert!(passed < begin.elapsed() * 3 / 4, "the clock would never be there: {passed:?}");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn steps_of_a_lone_nodes_clock_do_not_add_up_to_an_early_expiry() {
+    let cluster = Cluster::alone(|_| ()).await;
+    let client = cluster.client(0);
+    client.done(RaiseLevel { level: FormatLevel::Six }.into()).await;
+    let bucket = client.create_bucket("alpha").await;
+    for minutes in [3, 6, 9, 12, 600, 1200, 1800] {
+        cluster.clocks[0].set_ahead(minutes * 60_000);
+        write(&client, bucket, "key").await;
+        let expiry_time = client.0.ask(GROUP, GetGroupClock).await.unwrap().expiry_time();
+        let tolerated = (minutes % 6).cast_unsigned() * 60_000_000;
+        assert_right(
+            Timestamp(expiry_time.0 - tolerated),
+            &format!("{minutes} minutes ahead, the expiry time"),
+        );
+    }
     cluster.shutdown().await;
 }
