@@ -5,6 +5,7 @@ use super::removal::{Addition, Removal};
 use super::usage::{self, Rank};
 use super::{Context, attachments, changes, data, encryption, kept, past};
 use crate::change::{Change, Version};
+use crate::clock::is_far_ahead;
 use crate::command::Target;
 use crate::keys;
 use crate::records::{
@@ -48,7 +49,10 @@ pub(super) fn add<R: Rows + ?Sized>(
         past::removed(context, target, bucket, replaced, Some((sequence, last_modified)))?;
     }
     let NewVersion { body, mut attachments, .. } = new;
-    let default = bucket.lock.and_then(|lock| lock.default).map(|default| default.of_version(last_modified));
+    // A bucket's dates stay in an abandoned future, but a lock that nobody can lift must not count from there.
+    let is_misdated = context.group.clock().was_set_back() && is_far_ahead(last_modified, context.time());
+    let written = if is_misdated { context.time() } else { last_modified };
+    let default = bucket.lock.and_then(|lock| lock.default).map(|default| default.of_version(written));
     attachments.lock.retention = attachments.lock.retention.or(default);
     let record = VersionRecord { id, last_modified, author: None, access: VersionAccess::default(), body };
     let added = put_row(context, bucket, target, (sequence, record), attachments)?;

@@ -152,6 +152,24 @@ fn downtime_confirms_itself_and_a_lock_set_meanwhile_lasts_its_full_time() {
 }
 
 #[test]
+fn default_retention_counts_from_the_corrected_time_in_a_bucket_with_future_dates() {
+    let mut group = ticking();
+    let default =
+        Some(DefaultRetention { mode: RetentionMode::Compliance, period: RetentionPeriod::Days(1) });
+    run(&mut group, PutBucketLock { bucket: BUCKET, lock: BucketLock { default } });
+    let real = group.now;
+    skip(&mut group, YEAR);
+    add(&mut group, None);
+    read_clock(&mut group, real, None);
+    let removal = delete("a", Some(add(&mut group, None)));
+    for hours in [12, 11, 2] {
+        assert_eq!(group.run(removal.clone().into()), Err(Refusal::VersionLocked));
+        skip(&mut group, hours * HOUR);
+    }
+    run(&mut group, removal);
+}
+
+#[test]
 fn no_command_from_before_a_correction_applies_after_it() {
     let mut group = ticking();
     let (real, applied) = (group.now, dated(&group, put("a", NewData::Empty).into()));
