@@ -91,6 +91,13 @@ impl Refusal {
         let code = text("Code", ["code", "reason", "error"]).unwrap_or_default();
         let message = text("Message", ["message", "Message", "error_description"]);
         let mut message = message.unwrap_or_else(|| format!("The server answered {status}."));
+        if code == "RequestTimeTooSkewed"
+            && let Some(time) = error.optional("ServerTime")
+        {
+            message += &format!(
+                " The server's clock shows {time}. Compare that with `date -u` here, and correct the wrong clock."
+            );
+        }
         if status.is_redirection() {
             let header = |name: &str| Some(headers.get(name)?.to_str().ok()?.to_owned());
             if let Some(endpoint) = error.optional("Endpoint").or_else(|| header("location")) {
