@@ -76,6 +76,14 @@ impl GroupClock {
         Timestamp(self.time.0.saturating_sub(self.jump().map_or(0, Leap::micros)))
     }
 
+    /// The same for work outside the index, which sees the cluster's time `now` and the clocks' `reading`.
+    pub fn expiry_time_at(self, now: Timestamp, reading: Timestamp) -> Timestamp {
+        // The leader has yet to log whether a longer gap is a jump.
+        let is_unjudged = self.history.is_some() && now > self.time.plus_millis(TICK_MILLIS);
+        let clock = if is_unjudged { self } else { self.advanced(now) };
+        clock.expiry_time().min(reading)
+    }
+
     /// The time with which this group can confirm another's: none if it includes a jump, or jumps are not being detected.
     pub fn witness_for(self, other: GroupClock) -> Option<Timestamp> {
         // The other group may have logged a small jump a moment before this one does.
@@ -216,7 +224,7 @@ impl fmt::Display for ClockDoubt {
             ClockDoubt::Ahead(_) => write!(f, "the store's time is {count} {unit} ahead of the clock"),
         }?;
         f.write_str(
-            ". That time ends no lock and expires no data, and lifecycle rules are paused. If the clock is wrong, correct it. \
+            ". That time ends no lock and expires no data, not by lifecycle rules either. If the clock is wrong, correct it. \
              If it is right, finish any upgrade and restart one metadata node with --confirm-time $(date -u +%FT%TZ)",
         )
     }

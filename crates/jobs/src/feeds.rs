@@ -80,7 +80,7 @@ impl LeaderJob for Feeds {
         let deliveries = self.proposer.ask(self.group, ListDeliveries { only_due: false }).await?;
         let mirrors = self.proposer.ask(self.group, ListMirrors {}).await?;
         self.report(&feeds, &deliveries, &mirrors, now);
-        self.cancel_abandoned(deliveries, now).await?;
+        self.cancel_abandoned(deliveries).await?;
         let keep_seconds = self.timing.keep_seconds;
         let mut due: Vec<_> = feeds
             .into_iter()
@@ -119,17 +119,12 @@ impl Feeds {
 
     /// A delivery that is ending removes itself when it is claimed too late. Nobody claims a paused one, which would keep the
     /// rows of a deleted bucket for ever.
-    async fn cancel_abandoned(
-        &self,
-        deliveries: Vec<DeliveryStatus>,
-        now: Timestamp,
-    ) -> Result<(), Interrupted> {
-        let is_overdue =
-            |since: Timestamp| since.plus_millis(u64::from(ReaderRecord::LAG_SECONDS_DEFAULT) * 1000) <= now;
+    async fn cancel_abandoned(&self, deliveries: Vec<DeliveryStatus>) -> Result<(), Interrupted> {
+        let lag_millis = u64::from(ReaderRecord::LAG_SECONDS_DEFAULT) * 1000;
         for status in deliveries.into_iter().filter(|status| status.is_paused && status.is_ending) {
+            let now = self.proposer.expiry_time(self.group).await?;
             if status.position.is_none()
-                || status.unread_since.is_some_and(is_overdue)
-                    && self.proposer.may_expire_by(self.group, now).await?
+                || status.unread_since.is_some_and(|since| since.plus_millis(lag_millis) <= now)
             {
                 let cancel = ChangeDelivery {
                     bucket: status.bucket,

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use esker_env::{Clock, Random};
-use esker_index::clock::{ClockDoubt, GroupClock};
+use esker_index::clock::GroupClock;
 use esker_index::command::CommandBody;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetGroupClock, GetGroups, GetTopology, Groups, Query, TypedQuery};
@@ -88,18 +88,11 @@ pub trait MetadataExt: Metadata {
         })
     }
 
-    /// Why nothing in a group may expire by the cluster's time `now`, while the time of day is `reading`.
-    fn clock_doubt(
-        &self,
-        group: GroupId,
-        now: Timestamp,
-        reading: Timestamp,
-    ) -> impl Future<Output = Result<Option<ClockDoubt>, MetadataError>> + Send {
+    /// A group's time and jumps. Below level 6 there are none to ask for.
+    fn logged_clock(&self, group: GroupId) -> impl Future<Output = Result<GroupClock, MetadataError>> + Send {
         async move {
             let detects_jumps = self.level(group) >= FormatLevel::Six;
-            let clock =
-                if detects_jumps { self.ask(group, GetGroupClock).await? } else { GroupClock::default() };
-            Ok(clock.advanced(now).doubt(reading))
+            if detects_jumps { self.ask(group, GetGroupClock).await } else { Ok(GroupClock::default()) }
         }
     }
 

@@ -71,10 +71,10 @@ impl Proposer {
         self.metadata.groups().await
     }
 
-    /// Whether a group's data may expire by `now`, which [`now`](Self::now) returned. Work that decides about expiry outside
-    /// the index must ask this, and then keep to that time.
-    pub async fn may_expire_by(&self, group: GroupId, now: Timestamp) -> Result<bool, MetadataError> {
-        Ok(self.metadata.clock_doubt(group, now, self.clock.local_now()).await?.is_none())
+    /// The time by which a group's data expires. Work that decides about expiry outside the index must keep to it.
+    pub async fn expiry_time(&self, group: GroupId) -> Result<Timestamp, MetadataError> {
+        let (now, reading) = (self.now(), self.clock.local_now());
+        Ok(self.metadata.logged_clock(group).await?.expiry_time_at(now, reading))
     }
 
     /// Random bits, for the ids of versions that a command makes.

@@ -182,6 +182,28 @@ fn a_server_that_was_off_for_years_serves_at_once_and_expires_data_when_that_is_
 }
 
 #[test]
+fn commands_explain_a_skewed_clock_and_a_rule_that_the_clock_holds_back() {
+    let (mut cluster, offset) = (Cluster::stopped_alone(options(0)), -TWO_YEARS);
+    cluster.node_mut(0).set_clock_offset(offset.whole_seconds());
+    cluster.node_mut(0).start();
+    cluster.await_ready();
+    let mut store = Store { cluster, offset, locked: String::new() };
+    for request in [Request::new("PUT", "/plain"), put("/plain/old", "a log"), put("/plain?lifecycle", RULES)]
+    {
+        store.expect(200, &request);
+    }
+    let status = esker_aws(store.cluster.node(0), &["admin", "status"]);
+    assert_eq!(status.code, Some(4));
+    let refusal = status.failure();
+    assert!(refusal.contains("The server's clock shows 20"), "{refusal}");
+
+    store.restart(Duration::ZERO);
+    store.await_doubt(true);
+    let text = esker_aws(store.cluster.node(0), &["lifecycle", "explain", "plain/old"]).success();
+    assert!(text.contains("held back until the clock is confirmed"), "{text}");
+}
+
+#[test]
 fn only_the_expected_downtime_needs_no_confirmation() {
     let mut store = Store::alone(options(0).args(&["--expected-downtime", "8d"]));
     store.restart(Duration::days(7));

@@ -3,7 +3,7 @@
 use super::{Present, action_name, bucket, day};
 use crate::Error;
 use crate::report::Report;
-use esker_client::api::{Hold, Holds, Time};
+use esker_client::api::{Hold, Holds, LifecycleState, Time};
 use esker_client::lifecycle::{BucketState, Versions, object_size};
 use esker_client::{Client, Entry, Method, Request};
 use esker_s3::lifecycle::{
@@ -16,6 +16,8 @@ use std::fmt::Write as _;
 
 /// Most versions that are explained.
 const VERSIONS_MAX: usize = 1000;
+/// Dates that are ahead by less hardly matter to rules, which count days.
+const AHEAD_SECONDS_MAX: u64 = 3600;
 
 const REPLACED: &str =
     "versioning is suspended, so the delete marker that hides the current version replaces this one";
@@ -35,10 +37,21 @@ pub(super) async fn explain(
     };
     document["hasRules"] = true.into();
     let (state, holds) = (BucketState::read(client, bucket).await?, holds(client, bucket, key).await?);
-    let explainer = Explainer { client, bucket, rules, state, holds, present };
+    let history = bucket::history(client, bucket).await.ok();
+    let unconfirmed_seconds = history.as_ref().and_then(|history| history.unconfirmed_seconds).unwrap_or(0);
+    let explainer = Explainer { client, bucket, rules, state, holds, present, unconfirmed_seconds };
     let (mut versions, mut text, mut explained) =
         (Versions::new(client, bucket, key), String::new(), Vec::new());
-    if bucket::is_paused(client, bucket).await {
+    if unconfirmed_seconds > 0 {
+        text += "The clock jumped, or the store was off for long. Rules don't count that time until it is confirmed: \
+                 see esker admin status.\n";
+        document["unconfirmedSeconds"] = unconfirmed_seconds.into();
+    }
+    if history.as_ref().is_some_and(|history| history.seconds_ahead > AHEAD_SECONDS_MAX) {
+        text +=
+            "A wrong clock has left this bucket's dates in the future, and rules count from those dates.\n";
+    }
+    if history.is_some_and(|history| history.lifecycle == LifecycleState::Paused) {
         text += &super::paused(bucket);
         document["paused"] = true.into();
     }
@@ -82,6 +95,7 @@ struct Explainer<'a> {
     state: BucketState,
     holds: Vec<Hold>,
     present: Present,
+    unconfirmed_seconds: u64,
 }
 
 impl Explainer<'_> {
@@ -113,7 +127,7 @@ impl Explainer<'_> {
         let holds: Vec<_> = self.holds.iter().filter(|hold| hold.versions.contains(id)).collect();
         let (fate, reasons): (String, Vec<String>) = match &due {
             Some(due) => (
-                what_happens(due, version, state, present),
+                what_happens(due, version, state, present, self.unconfirmed_seconds),
                 replacement
                     .map(|_| REPLACED.to_owned())
                     .into_iter()
@@ -149,8 +163,17 @@ fn heading(version: &Entry, place: Place) -> String {
     }
 }
 
-fn what_happens(due: &Due<'_>, version: &Entry, state: BucketState, present: Present) -> String {
+fn what_happens(
+    due: &Due<'_>,
+    version: &Entry,
+    state: BucketState,
+    present: Present,
+    unconfirmed_seconds: u64,
+) -> String {
     let when = match due.at <= present.now {
+        true if due.at.plus_millis(unconfirmed_seconds.saturating_mul(1000)) > present.now => {
+            format!("since {}, but held back until the clock is confirmed", day(due.at))
+        }
         true => format!("since {}, so it is next", day(due.at)),
         false => format!("on {}", day(due.at)),
     };

@@ -19,6 +19,9 @@ pub struct History {
     pub sequence: u64,
     /// How far the bucket's dates are ahead of the gateway's clock.
     pub seconds_ahead: u64,
+    /// How far lifecycle rules and locks are behind the clock, because a jump of it is unconfirmed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unconfirmed_seconds: Option<u64>,
     /// Whether the bucket is being imported, and has no past yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub filling: bool,

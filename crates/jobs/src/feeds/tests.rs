@@ -4,8 +4,8 @@ use super::*;
 use esker_cluster::topology::Topology;
 use esker_env::{ManualClock, SeededRandom};
 use esker_index::command::{
-    ChangeReader, CommandBody, DeleteObject, Governance, OpenBucket, PutNotifications, PutVersioning,
-    RaiseLevel, ReaderChange, Target,
+    AdjustTime, ChangeReader, CommandBody, DeleteObject, Governance, OpenBucket, PutNotifications,
+    PutVersioning, RaiseLevel, ReaderChange, Target,
 };
 use esker_rpc::testing::MemoryMetadata;
 use esker_types::{BucketName, ObjectKey, VersioningState};
@@ -105,10 +105,9 @@ async fn one_round_trims_all_that_is_read_and_old_on_every_page() {
     assert_eq!(world.kept().await, [vec![1], vec![0; ListFeeds::PAGE_MAX]].concat(), "the first is unread");
 }
 
-// changes 10
-#[tokio::test(start_paused = true)]
-async fn a_paused_delivery_is_cancelled_once_it_is_both_ending_and_a_week_behind() {
-    let (mut world, target) = (World::new(HOUR).await, "account:hook".to_owned());
+/// Two buckets with paused deliveries, of which the first is ending.
+async fn with_paused_deliveries() -> World {
+    let (world, target) = (World::new(HOUR).await, "account:hook".to_owned());
     for bucket in [BucketId(1), BucketId(2)] {
         world.follow(bucket.0, 0).await;
         let (configuration, targets) = (Some("rules".into()), vec![(target.clone(), "rules".into())]);
@@ -121,6 +120,28 @@ async fn a_paused_delivery_is_cancelled_once_it_is_both_ending_and_a_week_behind
     let removal =
         PutNotifications { bucket: BucketId(1), configuration: None, targets: vec![], sends_test: false };
     world.commit(removal.into()).await;
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_jump_of_the_clock_cancels_no_paused_delivery_until_it_is_confirmed() {
+    let mut world = with_paused_deliveries().await;
+    world.commit(RaiseLevel { level: FormatLevel::Six }.into()).await;
+    world.commit(AdjustTime::Tick.into()).await;
+    world.clock.advance(8 * 24 * HOUR);
+    for (adjustment, expected) in [(AdjustTime::Tick, 2), (AdjustTime::Confirm(world.job.proposer.now()), 1)]
+    {
+        world.commit(adjustment.into()).await;
+        world.round().await;
+        let left = world.job.proposer.ask(GROUP, ListDeliveries { only_due: false }).await;
+        assert_eq!(left.expect("it answers").len(), expected);
+    }
+}
+
+// changes 10
+#[tokio::test(start_paused = true)]
+async fn a_paused_delivery_is_cancelled_once_it_is_both_ending_and_a_week_behind() {
+    let mut world = with_paused_deliveries().await;
     for (days, expected) in [(6, vec![1, 2]), (2, vec![2])] {
         world.clock.advance(days * 24 * HOUR);
         world.round().await;

@@ -21,7 +21,7 @@ use esker_index::clock::is_far_ahead;
 use esker_index::query::{LifecycleBucket, ListLifecycleBuckets};
 use esker_rpc::Proposer;
 use esker_s3::lifecycle::{Calendar, LifecycleConfiguration};
-use esker_types::{FormatLevel, GroupId};
+use esker_types::{FormatLevel, GroupId, Timestamp};
 use std::time::Duration;
 use walk::{Turn, Walk};
 
@@ -82,24 +82,23 @@ impl LeaderJob for Lifecycle {
             let buckets = self.proposer.ask(self.group, query).await?;
             let Some(last) = buckets.last() else { return failed.map_or(Ok(()), Err) };
             after = Some(last.bucket);
+            let now = self.proposer.expiry_time(self.group).await?;
             for bucket in buckets {
                 // The others don't wait for one that fails.
-                failed = self.tend(bucket).await.err().or(failed);
+                failed = self.tend(bucket, now).await.err().or(failed);
             }
         }
     }
 }
 
 impl Lifecycle {
-    /// Looks through a bucket if it is time, for one turn at most.
-    async fn tend(&mut self, bucket: LifecycleBucket) -> Result<(), Interrupted> {
+    /// Looks through a bucket if it is time, for one turn at most. `now` is the expiry time.
+    async fn tend(&mut self, bucket: LifecycleBucket, now: Timestamp) -> Result<(), Interrupted> {
         let rules =
             LifecycleConfiguration::from_stored(&bucket.rules).ok_or(Interrupted::UnexpectedAnswer)?;
-        let now = self.proposer.now();
+        let next_walk = schedule::next_walk(&bucket, &rules, self.calendar);
         let is_misdated = bucket.walk.as_ref().is_some_and(|walk| is_far_ahead(walk.began, now));
-        let is_due =
-            is_misdated || schedule::next_walk(&bucket, &rules, self.calendar).is_some_and(|at| at <= now);
-        if !is_due || !self.proposer.may_expire_by(self.group, now).await? {
+        if !is_misdated && next_walk.is_none_or(|at| at > now) {
             return Ok(());
         }
         let turn = Walk::new(self, &bucket, &rules, now).take_turn().await?;

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use esker_cluster::topology::Topology;
 use esker_env::{Clock as _, ManualClock, SeededRandom};
 use esker_index::command::{
-    CommandBody, CreateUpload, DeleteObject, NewData, NewObject, OpenBucket, PutBucketSetting, PutObject,
-    PutReplication, PutTags, PutVersioning, RaiseLevel, ReplicationRules, Target,
+    AdjustTime, CommandBody, CreateUpload, DeleteObject, NewData, NewObject, OpenBucket, PutBucketSetting,
+    PutObject, PutReplication, PutTags, PutVersioning, RaiseLevel, ReplicationRules, Target,
 };
 use esker_index::outcome::Outcome;
 use esker_index::query::{
@@ -390,5 +390,24 @@ async fn a_version_stays_while_it_waits_for_replication() {
         world.work().await;
         assert_eq!(world.versions().await.len(), left, "day {day}");
         world.run(PutReplication { bucket: BUCKET, rules: None }).await;
+    }
+}
+
+// lock-lifecycle 14
+#[tokio::test]
+async fn rules_count_the_time_that_a_store_runs_but_not_its_unconfirmed_downtime() {
+    let mut world = World::new().await;
+    world.run(RaiseLevel { level: FormatLevel::Six }).await;
+    world.run(AdjustTime::Tick).await;
+    world.configure(&configuration(&[0])).await;
+    world.put("a", 0).await;
+    for left in [1, 1, 0] {
+        world.clock.advance(Duration::from_secs(7 * 86_400));
+        world.work().await;
+        world.run(AdjustTime::Tick).await;
+        world.clock.advance(Duration::from_micros(DAY));
+        world.run(AdjustTime::Tick).await;
+        world.work().await;
+        assert_eq!(world.versions().await.len(), left);
     }
 }

@@ -57,7 +57,7 @@ pub(super) struct Walk<'a> {
     job: &'a Lifecycle,
     bucket: &'a LifecycleBucket,
     rules: &'a LifecycleConfiguration,
-    /// When this turn began. The clock is not read again, because it may jump.
+    /// The expiry time before this turn began. The clock is not read again, because it may jump.
     now: Timestamp,
     state: LifecycleWalk,
     tally: Tally,

@@ -205,8 +205,8 @@ impl Report {
     async fn clock_warning(&self, groups: &[Group]) -> Option<String> {
         groups.first().filter(|group| group.quorum)?;
         let Sources { metadata, clock, .. } = &self.sources;
-        let asked = metadata.clock_doubt(GroupId::DIRECTORY, clock.now(), clock.local_now());
-        timeout(SUMMARY_TIMEOUT, asked).await.ok()?.ok()?.map(|doubt| doubt.to_string())
+        let logged = timeout(SUMMARY_TIMEOUT, metadata.logged_clock(GroupId::DIRECTORY)).await.ok()?.ok()?;
+        logged.advanced(clock.now()).doubt(clock.local_now()).map(|doubt| doubt.to_string())
     }
 
     /// The problem, if this node's index is corrupt.

@@ -6,7 +6,7 @@ use crate::ops::OpContext;
 use crate::reply::Reply;
 use esker_client::api::{self, LifecycleState, Second, Timeline, TimelineStep, sorted};
 use esker_index::command::PutHistory;
-use esker_index::query::{CountChanges, GetHistory, GetSequences, History, LocateVersion};
+use esker_index::query::{CountChanges, GetGroupClock, GetHistory, GetSequences, History, LocateVersion};
 use esker_objects::route::BucketRef;
 use esker_s3::request::operation::{GetBucketTimeline, PutBucketHistory};
 use esker_s3::{ErrorCode, S3Error};
@@ -31,6 +31,11 @@ pub(in crate::ops) async fn get(
         }
         None => None,
     };
+    let (group, mut unconfirmed_seconds) = (cx.route()?.group, None);
+    if cx.core.metadata.level(group) >= FormatLevel::Six {
+        let clock = cx.core.metadata.ask(group, GetGroupClock).await?;
+        unconfirmed_seconds = Some(clock.time.seconds() - clock.expiry_time().seconds()).filter(|it| *it > 0);
+    }
     let access = cx.allowed.bucket()?;
     reply(&sorted(&api::History {
         days: settings.days,
@@ -43,6 +48,7 @@ pub(in crate::ops) async fn get(
         exact_since: past.map(|past| moment(past.exact_since.seconds() + 1)),
         sequence: sequence.0,
         seconds_ahead: last_modified.seconds().saturating_sub(cx.core.clock.local_now().seconds()),
+        unconfirmed_seconds,
         filling: access.is_filling(),
         boundary: access.boundary().map(|boundary| boundary.0),
         version_sequence: located.map(|sequence| sequence.0),
