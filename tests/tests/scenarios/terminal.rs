@@ -102,6 +102,7 @@ fn what_cannot_be_reversed_asks_on_a_terminal() {
         ("batch retain s3://photos/list --mode compliance --until 2090-01-01", "Until 2090-01-01"),
         ("lifecycle resume photos", "lifecycle simulate photos"),
         ("job resume lifecycle", "restored buckets"),
+        ("key remove AKIAEXAMPLE", "key disable"),
         ("admin upgrade finish", "Earlier releases"),
         ("admin node replace 7f3a --accept-data-loss", "only copy"),
         ("admin disk replace /mnt/d1 --accept-data-loss", "only copy"),

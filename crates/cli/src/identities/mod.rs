@@ -147,6 +147,9 @@ pub(crate) enum KeyCommand {
     Remove {
         /// The access key
         key: String,
+        /// Does not ask; without a terminal it never does
+        #[arg(long)]
+        yes: bool,
     },
 }
 
@@ -339,7 +342,14 @@ pub(crate) async fn run_key(cx: &Context, command: KeyCommand) -> Result<Report,
         KeyCommand::List { user } => keys::list(client, user.as_deref()).await,
         KeyCommand::Disable { key } => keys::set_status(client, &key, keys::Status::Inactive).await,
         KeyCommand::Enable { key } => keys::set_status(client, &key, keys::Status::Active).await,
-        KeyCommand::Remove { key } => keys::remove(client, &key).await,
+        KeyCommand::Remove { key, yes } => {
+            if !yes {
+                crate::terminal::confirm_irreversible(&format!(
+                    "The key {key} will stop working for good; esker key disable stops it for a while."
+                ))?;
+            }
+            keys::remove(client, &key).await
+        }
     }
 }
 
