@@ -15,7 +15,7 @@ pub use kind::{PolicyKind, length_without_white_space};
 pub(crate) use principals::Relation;
 pub use principals::{EntityName, PrincipalName};
 
-use crate::action::{Action, ActionSet};
+use crate::action::{Action, ActionSet, Scope};
 use crate::arn::ArnParts;
 use crate::arn_pattern::{ResourcePattern, Share};
 use crate::condition::{Condition, Key, KeyName};
@@ -131,6 +131,36 @@ impl Policy {
                     && !denials().any(|other| other.covers(*versioned) && other.applies_wherever(denial))
             })
         })
+    }
+
+    /// The actions that a Deny lists in vain, since it names only buckets for an action on objects, or the reverse. Each comes
+    /// with the form of the resource that it needs.
+    pub fn inert_denials(&self) -> Vec<(&str, &'static str)> {
+        let mut inert = Vec::new();
+        for Statement { effect, actions, resources, .. } in &self.statements {
+            let (Effect::Deny, Listing::Listed, Some(Resources { listing: Listing::Listed, patterns })) =
+                (effect, actions.listing, resources)
+            else {
+                continue;
+            };
+            let all =
+                |is_so: fn(&str) -> bool| patterns.iter().all(|(text, _)| !text.contains('$') && is_so(text));
+            let (missed, needed) = if all(|text| text.contains('/')) {
+                (Scope::Bucket, "arn:aws:s3:::BUCKET")
+            } else if all(|text| !text.contains(['/', '*', '?'])) {
+                (Scope::Object, "arn:aws:s3:::BUCKET/*")
+            } else {
+                continue;
+            };
+            for name in &actions.names {
+                let named = ActionSet::named(name);
+                let is_missed = |action: &Action| !named.contains(*action) || action.scope() == Some(missed);
+                if !named.is_empty() && Action::ALL.iter().all(is_missed) {
+                    inert.push((name.as_str(), needed));
+                }
+            }
+        }
+        inert
     }
 
     /// Whether any condition depends on this key.

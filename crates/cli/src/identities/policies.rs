@@ -111,7 +111,10 @@ fn gap_warnings(document: &str) -> Vec<String> {
             "the Deny of {plain} does not stop S3 requests for versions; to stop those, deny {versioned} too"
         )
     };
-    policy.version_gaps().map(warning).collect()
+    let inert = policy.inert_denials().into_iter().map(|(action, needed)| {
+        format!("the Deny of {action} matches nothing: that action needs a resource like {needed}")
+    });
+    inert.chain(policy.version_gaps().map(warning)).collect()
 }
 
 /// Adds a version and makes it the default. The oldest other version goes only if there is no room.
@@ -273,4 +276,29 @@ pub(super) async fn explain(
         "policy": source, "bucketPolicyHidden": is_hidden, "stillAllowed": still_allowed,
     });
     Ok(Report::new(text, &document))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deny_on_the_wrong_kind_of_resource_is_flagged() {
+        for (effect, action, resource, is_flagged) in [
+            ("Deny", "s3:GetObject", "b", true),
+            ("Deny", "s3:DeleteObject*", "b", true),
+            ("Deny", "s3:ListBucket", "b/hr/*", true),
+            ("Deny", "s3:GetObject", "b*", false),
+            ("Deny", "s3:GetObject", "b/hr/*", false),
+            ("Deny", "s3:ListBucket", "b", false),
+            ("Deny", "s3:*", "b", false),
+            ("Deny", "kms:Decrypt", "b", false),
+            ("Allow", "s3:GetObject", "b", false),
+        ] {
+            let statement =
+                json!({ "Effect": effect, "Action": action, "Resource": format!("arn:aws:s3:::{resource}") });
+            let warnings = gap_warnings(&json!({ "Statement": [statement] }).to_string());
+            assert_eq!(warnings.concat().contains("matches nothing"), is_flagged, "{statement}");
+        }
+    }
 }
