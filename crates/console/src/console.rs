@@ -97,7 +97,7 @@ impl Console {
         }
         let Some(session) = self.session(head, visitor).await? else { return signed_out(name, head) };
         let reply = self.serve(name, head, body, visitor, &session).await?;
-        let is_due = session.needs_renewal(self.components.clock.now());
+        let is_due = session.needs_renewal(self.components.gateway.access_time());
         Ok(match is_due && !reply.headers().contains_key(header::SET_COOKIE) {
             true => self.with_cookie(reply, &session, visitor),
             false => reply,
@@ -185,7 +185,8 @@ impl Console {
         let cookie = find(Purpose::Session).or_else(|| find(Purpose::OldSession)).and_then(Cookie::parse);
         let Some(cookie) = cookie else { return Ok(None) };
         let holder = self.key_holder(&cookie.key).await?;
-        let session = holder.and_then(|holder| Session::resume(cookie, holder, self.components.clock.now()));
+        let session =
+            holder.and_then(|holder| Session::resume(cookie, holder, self.components.gateway.access_time()));
         Ok(session.filter(|session| !self.components.gateway.is_signed_out(&session.name())))
     }
 
@@ -201,7 +202,7 @@ impl Console {
     }
 
     pub(crate) fn with_cookie(&self, reply: Reply, session: &Session, visitor: Visitor) -> Reply {
-        let value = session.seal(self.components.clock.now(), &*self.components.random);
+        let value = session.seal(self.components.gateway.access_time(), &*self.components.random);
         let purpose =
             if self.components.gateway.is_before_level_5() { Purpose::OldSession } else { Purpose::Session };
         reply::with(reply, header::SET_COOKIE, &self.cookies(visitor).set(purpose, value.as_deref()))

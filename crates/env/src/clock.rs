@@ -69,13 +69,17 @@ pub struct ManualClock {
 #[derive(Debug, Clone, Copy)]
 struct ManualTime {
     wall: Timestamp,
+    /// How far the time of day is behind `wall`.
+    lag: Duration,
     monotonic: Duration,
 }
 
 impl ManualClock {
     /// A clock that shows `now`, with its monotonic time at zero.
     pub fn new(now: Timestamp) -> ManualClock {
-        ManualClock { time: Mutex::new(ManualTime { wall: now, monotonic: Duration::ZERO }) }
+        ManualClock {
+            time: Mutex::new(ManualTime { wall: now, lag: Duration::ZERO, monotonic: Duration::ZERO }),
+        }
     }
 
     /// Lets time pass: both clocks move on by `by`.
@@ -92,6 +96,11 @@ impl ManualClock {
         self.update(|time| time.wall = wall);
     }
 
+    /// Makes it show a group's time while the machines' clocks are behind that by `lag`.
+    pub fn set_local_lag(&self, lag: Duration) {
+        self.update(|time| time.lag = lag);
+    }
+
     fn update(&self, change: impl FnOnce(&mut ManualTime)) {
         change(&mut self.time.lock().unwrap_or_else(std::sync::PoisonError::into_inner));
     }
@@ -104,6 +113,11 @@ impl ManualClock {
 impl Clock for ManualClock {
     fn now(&self) -> Timestamp {
         self.read().wall
+    }
+
+    fn local_now(&self) -> Timestamp {
+        let ManualTime { wall, lag, .. } = self.read();
+        Timestamp(wall.0.saturating_sub(u64::try_from(lag.as_micros()).unwrap_or(u64::MAX)))
     }
 
     fn monotonic(&self) -> Duration {

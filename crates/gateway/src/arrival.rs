@@ -1,6 +1,6 @@
 //! A request before it is authenticated.
 
-use crate::core::Core;
+use crate::core::{Core, Times};
 use crate::net::{Peer, client_address};
 use esker_objects::authorize::{Actor, Authenticated, Knowledge, Scheme, Sender};
 use esker_s3::request::RequestHead;
@@ -19,9 +19,9 @@ pub(crate) struct Arrival<'a> {
     /// The `x-amz-request-id` of its reply.
     pub(crate) id: u64,
     /// When it arrived. Its signature must be valid then.
-    pub(crate) at: Timestamp,
+    pub(crate) at: Times,
     /// When it is decided. Its key must be valid then.
-    pub(crate) decided_at: Timestamp,
+    pub(crate) decided_at: Times,
     /// How long after its expiry a session that was valid on arrival still counts.
     pub(crate) session_grace_millis: u32,
     pub(crate) peer: Peer,
@@ -32,15 +32,15 @@ pub(crate) struct Arrival<'a> {
 impl<'a> Arrival<'a> {
     /// The same request, to be decided now that its body has arrived.
     pub(crate) fn after_body(self) -> Arrival<'a> {
-        Arrival { decided_at: self.core.now(), ..self }
+        Arrival { decided_at: self.core.present(), ..self }
     }
 
     /// The time at which a key with this session token, or without one, must not have expired.
     pub(crate) fn key_time(self, token: Option<&str>) -> Timestamp {
         match token {
-            None => self.decided_at,
-            Some(_) => self.at.max(Timestamp::from_millis(
-                self.decided_at.millis().saturating_sub(self.session_grace_millis.into()),
+            None => self.decided_at.access_time,
+            Some(_) => self.at.access_time.max(Timestamp::from_millis(
+                self.decided_at.access_time.millis().saturating_sub(self.session_grace_millis.into()),
             )),
         }
     }
@@ -83,8 +83,10 @@ impl<'a> Arrival<'a> {
 
     /// Who sent it, once the signature is known to be right.
     pub(crate) fn sender(self, signed: Option<&Authenticated>) -> Sender<'a> {
-        let mut sender = Sender::new(self.core, self.head, self.at, self.address(), self.scheme, signed);
-        sender.decided_at = self.decided_at;
+        let mut sender =
+            Sender::new(self.core, self.head, self.at.time_of_day, self.address(), self.scheme, signed);
+        sender.decided_at = self.decided_at.time_of_day;
+        sender.access_time = self.decided_at.access_time;
         sender.knowledge = self.knowledge;
         sender.request_id = Some(self.id);
         sender

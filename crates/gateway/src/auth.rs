@@ -3,7 +3,6 @@
 use crate::arrival::Arrival;
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
-use esker_env::Clock;
 use esker_iam::{Caller, IdentityKey, RootKey, SessionError};
 use esker_objects::authorize::{Actor, Authenticated, Identity, SignedBy};
 use esker_objects::cache::Generations;
@@ -124,7 +123,6 @@ pub(crate) struct Authenticator {
     /// The node's own keys of root, until the cluster has agreed on some.
     credentials: Arc<dyn Credentials>,
     identities: Arc<Identities>,
-    clock: Arc<dyn Clock>,
     hosting: Hosting,
     signature_v2: SignatureV2,
     keys: Mutex<Generations<(String, CredentialScope), CachedKey>>,
@@ -134,12 +132,11 @@ impl Authenticator {
     pub(crate) fn new(
         credentials: Arc<dyn Credentials>,
         identities: Arc<Identities>,
-        clock: Arc<dyn Clock>,
         settings: &Settings,
         hosting: Hosting,
     ) -> Authenticator {
         let keys = Mutex::new(Generations::new(SIGNING_KEYS_MAX));
-        Authenticator { credentials, identities, clock, hosting, signature_v2: settings.signature_v2, keys }
+        Authenticator { credentials, identities, hosting, signature_v2: settings.signature_v2, keys }
     }
 
     /// Verifies a request's signature. `None`: it has none.
@@ -147,7 +144,7 @@ impl Authenticator {
     /// # Errors
     /// `InvalidAccessKeyId`, `InvalidToken` and `ExpiredToken`, and what `SignedRequest` and `SignedV2` say (s3-rules 34–36, 38).
     pub(crate) fn authenticate(&self, arrival: Arrival<'_>) -> Result<Option<Authenticated>, S3Error> {
-        self.authenticate_sent(arrival, arrival.at)
+        self.authenticate_again(arrival, arrival.at.time_of_day)
     }
 
     /// The same for a request that has been waiting since `arrived_at`. Its key and a presigned URL must still be valid.
@@ -157,15 +154,7 @@ impl Authenticator {
         arrived_at: Timestamp,
     ) -> Result<Option<Authenticated>, S3Error> {
         let is_by_header = arrival.head.headers.contains_key(header::AUTHORIZATION);
-        self.authenticate_sent(arrival, if is_by_header { arrived_at } else { arrival.at })
-    }
-
-    /// `sent_at` is the time at which the signature must be valid.
-    fn authenticate_sent(
-        &self,
-        arrival: Arrival<'_>,
-        sent_at: Timestamp,
-    ) -> Result<Option<Authenticated>, S3Error> {
+        let sent_at = if is_by_header { arrived_at } else { arrival.at.access_time };
         let head = &arrival.request_head();
         if let Some(actor) = arrival.actor() {
             return self.accept_local(arrival, actor).map(Some);
@@ -207,7 +196,7 @@ impl Authenticator {
         let (access_key, token) = match &actor.identity {
             Identity::AccessKey(key) => (key, None),
             Identity::Temporary { access_key, token } => (access_key, Some(token.as_str())),
-            Identity::Caller { .. } => return self.accept(actor, arrival.decided_at),
+            Identity::Caller { .. } => return self.accept(actor, arrival.key_time(None)),
         };
         if let Some(SessionCheck(is_valid)) = arrival.head.extensions.get()
             && !is_valid(&self.key_holder(access_key, token, arrival.key_time(token))?)
@@ -255,7 +244,12 @@ impl Authenticator {
             return self.accept_local(arrival, actor).map(Some);
         }
         self.with_each_secret(|turn| {
-            let signed = SignedRequest::parse_call(head, body, arrival.at, arrival.core.settings.regions())?;
+            let signed = SignedRequest::parse_call(
+                head,
+                body,
+                arrival.at.time_of_day,
+                arrival.core.settings.regions(),
+            )?;
             signed.map(|signed| self.verify(signed, arrival, turn)).transpose()
         })
     }
@@ -380,10 +374,6 @@ impl Authenticator {
         let own = || self.credentials.lookup(access_key).filter(|_| turn == 0).map(|own| own.secret);
         let directory = self.identities.latest();
         let Some(keys) = directory.root_keys() else { return Ok(own()) };
-        // A clock that is set back must not revive a replaced pair, so the cluster's time counts, too.
-        let is_ending =
-            keys.pairs().iter().any(|pair| pair.access_key == access_key && pair.until().is_some());
-        let now = if is_ending { now.max(self.clock.now()) } else { now };
         let is_meant = |pair: &&RootKey| pair.access_key == access_key && pair.is_valid_at(now);
         let mut pairs = keys.pairs().iter().filter(is_meant).peekable();
         // Without the identity key, secrets can't be compared, so the node's own pair may be any that had its access key.

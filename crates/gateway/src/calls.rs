@@ -272,11 +272,11 @@ async fn check_caller(
 ) -> Result<(), S3Error> {
     let identities = &arrival.core.identities;
     let known = identities.latest().version();
-    if let Err(error) = authenticator.check_caller(head, arrival.at) {
+    if let Err(error) = authenticator.check_caller(head, arrival.at.access_time) {
         if error.code != S3ErrorCode::InvalidAccessKeyId || !identities.has_changed_since(known).await {
             return Err(error);
         }
-        authenticator.check_caller(head, arrival.at)?;
+        authenticator.check_caller(head, arrival.at.access_time)?;
     }
     Ok(())
 }
@@ -298,10 +298,14 @@ fn decide(
     let account = sender.caller.principal.account().map_or(core.first_account().id, |own| own.id);
     let (request, entropy) = (&sender.circumstances(account), &entropy(core));
     let level = core.metadata.level(GroupId::DIRECTORY);
-    answer(
-        call,
-        &CallContext { directory, level, caller: &sender.caller, key: &key, request, request_id, entropy },
-    )
+    let context =
+        CallContext { directory, level, caller: &sender.caller, key: &key, request, request_id, entropy };
+    if sender.access_time != sender.decided_at {
+        // Conditions and providers' tokens must hold then, too. What is issued counts from the earlier time, so it can't last too long.
+        let later = esker_access::Circumstances { time: sender.access_time, ..request.clone() };
+        answer(call, &CallContext { request: &later, ..context })?;
+    }
+    answer(call, &context)
 }
 
 /// Reads the one call that needs no signature.

@@ -30,8 +30,22 @@ pub(crate) struct Core {
     pub(crate) stopping: CancellationToken,
 }
 
+/// One moment by two clocks, which differ after the machines' clocks were set back.
+#[derive(Clone, Copy)]
+pub(crate) struct Times {
+    /// [`Core::now`]
+    pub(crate) time_of_day: Timestamp,
+    /// [`Objects::access_time`]
+    pub(crate) access_time: Timestamp,
+}
+
 impl Core {
-    /// The time of day, by which signatures, credentials and clients' dates are judged. It hides [`Objects::now`], the
+    pub(crate) fn present(&self) -> Times {
+        let time_of_day = self.now();
+        Times { time_of_day, access_time: self.access_time(time_of_day) }
+    }
+
+    /// The time of day, by which clients' clocks and dates are judged. It hides [`Objects::now`], the
     /// cluster's logical time, which a wrong clock may have left years ahead.
     pub(crate) fn now(&self) -> Timestamp {
         self.objects.clock.local_now()

@@ -105,13 +105,8 @@ impl Gateway {
         let components = esker_objects::Components { metadata, storage, identity_keys, clock, random };
         let objects = Arc::new(Objects::new(components, settings.of_objects()));
         let hosting = Hosting { domains: settings.domains.clone() };
-        let authenticator = Authenticator::new(
-            credentials,
-            Arc::clone(&objects.identities),
-            Arc::clone(&objects.clock),
-            &settings,
-            hosting.clone(),
-        );
+        let authenticator =
+            Authenticator::new(credentials, Arc::clone(&objects.identities), &settings, hosting.clone());
         let core = Arc::new(Core {
             throttle: Arc::new(Throttle::new(Arc::clone(&objects.clock), settings.request_limits)),
             audit: audit.map(|sink| Arc::new(AuditLog::new(sink))),

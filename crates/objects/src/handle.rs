@@ -162,4 +162,11 @@ impl Objects {
     pub fn now(&self) -> Timestamp {
         self.clock.now()
     }
+
+    /// The time by which access expires, given the time of day. The cluster's time does not follow clocks that are set back,
+    /// so they revive nothing.
+    pub fn access_time(&self, time_of_day: Timestamp) -> Timestamp {
+        // Two readings of one clock differ a little, which must not make every request be decided twice.
+        Some(self.clock.now()).filter(|now| *now > time_of_day.plus_millis(1000)).unwrap_or(time_of_day)
+    }
 }

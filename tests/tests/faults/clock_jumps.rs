@@ -204,6 +204,22 @@ fn commands_explain_a_skewed_clock_and_a_rule_that_the_clock_holds_back() {
 }
 
 #[test]
+fn a_clock_in_the_past_revives_no_presigned_url_and_one_in_the_future_ends_none_for_good() {
+    let mut store = Store::alone(options(0));
+    let status = |store: &Store| {
+        store.expect(200, &Request::new("GET", "/plain/old"));
+        let node = store.cluster.node(0);
+        let signer = Signer { time: OffsetDateTime::now_utc() + store.offset, ..Signer::root(node) };
+        send_unsigned(node, &signer.presign(Request::new("GET", "/plain/old"), "600")).status
+    };
+    for (offset, expected) in [(-TWO_YEARS, 403), (TWO_YEARS, 200), (Duration::ZERO, 200)] {
+        store.restart(offset);
+        store.await_doubt(!offset.is_zero());
+        assert_eq!(status(&store), expected, "{offset}");
+    }
+}
+
+#[test]
 fn only_the_expected_downtime_needs_no_confirmation() {
     let mut store = Store::alone(options(0).args(&["--expected-downtime", "8d"]));
     store.restart(Duration::days(7));

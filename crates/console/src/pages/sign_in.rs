@@ -57,8 +57,9 @@ async fn begin(console: &Console, params: &Params, visitor: Visitor) -> Result<S
     if !attempts.allows(access_key, Some(visitor.network()), clock.monotonic()) {
         return Err(too_many_attempts());
     }
+    let now = console.components.gateway.access_time();
     let session =
-        holder.and_then(|holder| Session::begin(key, params.text("secret-key"), holder, clock.now(), random));
+        holder.and_then(|holder| Session::begin(key, params.text("secret-key"), holder, now, random));
     session.ok_or_else(|| {
         attempts.count(access_key, Some(visitor.network()), clock.monotonic());
         // Without the access key, which may be a secret key in the wrong field.

@@ -95,7 +95,7 @@ async fn session(
         ));
     }
     let holder = console.key_holder(&key).await?;
-    let (now, random) = (console.components.clock.now(), &*console.components.random);
+    let (now, random) = (console.components.gateway.access_time(), &*console.components.random);
     let session =
         holder.and_then(|holder| Session::begin(key, issued.field("SecretAccessKey"), holder, now, random));
     session.ok_or_else(|| refused("Your role was removed a moment ago.".to_owned()))

@@ -94,7 +94,8 @@ impl Session {
         let (id, began) = (u128::from_be_bytes(*id), u64::from_be_bytes(*began));
         let used = u64::from_be_bytes(used.try_into().ok()?);
         let ends = (began + ConsoleSession::AGE_SECONDS_MAX).min(used + IDLE_SECONDS_MAX);
-        (now.seconds() < ends).then_some(Session {
+        // One that began under a wrong clock would otherwise last until that time comes.
+        (began.saturating_sub(IDLE_SECONDS_MAX)..ends).contains(&now.seconds()).then_some(Session {
             key,
             secret,
             person: person(&holder),
@@ -220,6 +221,16 @@ mod tests {
         assert!(lasts(0, 59, "secret") && !lasts(0, 60, "secret"));
         assert!(lasts(700, 719, "secret") && !lasts(700, 720, "secret"));
         assert!(!lasts(0, 1, "changed"));
+    }
+
+    #[test]
+    fn a_session_from_the_future_ends_when_the_time_is_set_back() {
+        let random = SeededRandom::new(1);
+        let session = Session::begin(key(), "secret", holder("secret"), minute(500), &random).unwrap();
+        for (now, lasts) in [(499, true), (400, false)] {
+            let cookie = Cookie::parse(&session.seal(minute(500), &random).unwrap()).unwrap();
+            assert_eq!(Session::resume(cookie, holder("secret"), minute(now)).is_some(), lasts);
+        }
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl S3Service {
         if let Some(policy) = &policy {
             // object-api 25: the cause is named, and not the condition that fails for it.
             form.needed("key")?;
-            policy.check(bucket, form, arrival.at)?;
+            policy.check(bucket, form, arrival.at.access_time)?;
         }
         // It needs what a PUT of the same object needs.
         let put = Operation::PutObject(PutObject::of_form(bucket.clone(), form)?);

@@ -12,6 +12,7 @@ use crate::request_body::BodySource;
 use esker_client::{Body, Transport, TransportError};
 use esker_objects::authorize::{Actor, Rights, Scheme};
 use esker_s3::S3Error;
+use esker_types::Timestamp;
 use futures::future::BoxFuture;
 use http_body::Body as _;
 use http_body_util::Either;
@@ -34,6 +35,11 @@ impl fmt::Debug for LocalClient {
 }
 
 impl LocalClient {
+    /// The time by which keys and sessions expire. A clock that is set back does not move it.
+    pub fn access_time(&self) -> Timestamp {
+        self.service.core.present().access_time
+    }
+
     /// Looks up an access key. A temporary one comes with its token.
     ///
     /// # Errors
@@ -42,9 +48,9 @@ impl LocalClient {
         let S3Service { core, authenticator, .. } = &*self.service;
         core.identities.await_first_look().await;
         let known = core.identities.latest().version();
-        let holder = authenticator.key_holder(access_key, token, core.now());
+        let holder = authenticator.key_holder(access_key, token, self.access_time());
         if holder.is_err() && core.identities.has_changed_since(known).await {
-            return authenticator.key_holder(access_key, token, core.now());
+            return authenticator.key_holder(access_key, token, self.access_time());
         }
         holder
     }
@@ -55,7 +61,7 @@ impl LocalClient {
     /// As [`LocalClient::key_holder`].
     pub fn rights(&self, actor: &Actor, head: &Parts) -> Result<Rights, S3Error> {
         let S3Service { core, authenticator, .. } = &*self.service;
-        let signed = authenticator.accept(actor, core.now())?;
+        let signed = authenticator.accept(actor, self.access_time())?;
         let (mut own, ()) = Request::new(()).into_parts();
         own.extensions = head.extensions.clone();
         own.headers

@@ -16,7 +16,7 @@ pub(crate) use website::WebsitePort;
 use crate::arrival::Arrival;
 use crate::auth::Authenticator;
 use crate::calls::{self, Calls, Doors};
-use crate::core::Core;
+use crate::core::{Core, Moment};
 use crate::cors::{Cors, Sender};
 use crate::error_reply::error_reply;
 use crate::health::Probe;
@@ -148,12 +148,13 @@ impl S3Service {
         let remainder = body.remainder();
         let mut progress = Progress::new(began);
         let scheme = client_scheme(&head.headers, peer, &self.core.settings.trusted_proxies);
+        let at = Moment { time_of_day: arrived_at, access_time: self.core.access_time(arrived_at) };
         let arrival = Arrival {
             core: &self.core,
             head: &head,
             id,
-            at: arrived_at,
-            decided_at: arrived_at,
+            at,
+            decided_at: at,
             session_grace_millis: 0,
             peer,
             scheme,

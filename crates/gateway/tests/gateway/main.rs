@@ -9,6 +9,7 @@ mod acls;
 mod buckets;
 mod cached_decisions;
 mod calls;
+mod clocks;
 mod condition_keys;
 mod conditions;
 mod configurations;

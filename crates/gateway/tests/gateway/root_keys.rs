@@ -50,6 +50,8 @@ async fn the_cluster_s_root_keys_take_the_place_of_a_node_s_own() {
     agree_on(&world, 1, &[("one", Some(world.clock.now())), ("two", None)]).await;
     assert_eq!(asked_by(&world, &keys("two")).await, accepted);
     assert_eq!(asked_by(&world.second().await, &keys("one")).await.0, 403, "its time is over");
+    world.clock.set_local_lag(std::time::Duration::from_secs(3600));
+    assert_eq!(asked_by(&world.second().await, &keys("one")).await.0, 403, "whatever the clocks show");
 }
 
 #[tokio::test]
@@ -62,8 +64,8 @@ async fn replaced_keys_command_nothing_before_a_node_has_reached_its_cluster() {
     let status = || restarted.get("/_esker/Status").send();
     let diagnosis = async {
         // Each waits for the cluster as long as the command may have, and is then admitted: this gateway has no node to ask.
-        status().await.expect(501);
-        status().await.expect(501);
+        status().await.expect(400);
+        status().await.expect(400);
         world.metadata.heal();
     };
     let (reset, ()) = tokio::join!(restarted.request("POST", "/_esker/ResetRootKeys").send(), diagnosis);

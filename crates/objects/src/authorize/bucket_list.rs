@@ -2,8 +2,8 @@
 
 use super::context::Lazy;
 use super::{Allowed, Sender};
-use esker_access::{Action, Context, KeyName, Request as Question, Resource, Verdict, decide};
-use esker_types::BucketName;
+use esker_access::{Action, Circumstances, Context, KeyName, Request as Question, Resource, Verdict, decide};
+use esker_types::{BucketName, Timestamp};
 
 impl Sender<'_> {
     /// The action that decides in place of this one: `esker:ListPermittedBuckets` if it is allowed, and no policy allows or
@@ -18,10 +18,20 @@ impl Sender<'_> {
     /// Decides about something of the sender's account by the sender's policies alone: asking each bucket for its policy would
     /// cost a query per bucket. The audit log is not told.
     fn own_verdict(&self, action: Action, resource: Resource<'_>) -> Verdict {
+        match self.own_verdict_at(self.decided_at, action, resource) {
+            Verdict::Allow if self.access_time != self.decided_at => {
+                self.own_verdict_at(self.access_time, action, resource)
+            }
+            verdict => verdict,
+        }
+    }
+
+    fn own_verdict_at(&self, time: Timestamp, action: Action, resource: Resource<'_>) -> Verdict {
         let Some(account) = self.caller.principal.account() else { return Verdict::ImplicitDeny };
         let policies = self.caller.policies(None);
         let context = Lazy::new(|| {
-            let context = Context::for_policies(&self.circumstances(account.id), &policies);
+            let context =
+                Context::for_policies(&Circumstances { time, ..self.circumstances(account.id) }, &policies);
             match action {
                 // The first request of whoever opens the bucket.
                 Action::ListBucket => context.with(KeyName::Prefix, "").with(KeyName::Delimiter, "/"),

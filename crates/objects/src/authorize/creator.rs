@@ -135,10 +135,11 @@ impl Creator {
     /// `AccessDenied` if the key, user or role no longer counts; `ServiceUnavailable` if this node can't tell.
     pub async fn delegate<'a>(&'a self, objects: &'a Objects) -> Result<Delegate<'a>, S3Error> {
         let directory = objects.identities.refreshed().await?;
-        let mut caller = self.signer.caller(&directory, objects.clock.local_now());
+        let now = objects.access_time(objects.clock.local_now());
+        let mut caller = self.signer.caller(&directory, now);
         // The key may be newer than what this node knows.
         if caller.is_none() && objects.identities.has_changed_since(directory.version()).await {
-            caller = self.signer.caller(&objects.identities.latest(), objects.clock.local_now());
+            caller = self.signer.caller(&objects.identities.latest(), now);
         }
         let caller = caller.ok_or_else(|| {
             let why = format!("The access key with which {} created the job is no longer valid.", self.arn);
@@ -195,6 +196,7 @@ impl Delegate<'_> {
             head: &self.head,
             arrived_at: now,
             decided_at: now,
+            access_time: self.objects.access_time(now),
             source_ip: creator.source_ip,
             is_secure: creator.is_secure,
             signature: Some(signature),

@@ -39,12 +39,12 @@ use crate::headers::{BUCKET_REGION, ascii};
 use crate::observer;
 use context::Lazy;
 use esker_access::{
-    Action, Asked, CanonicalId, Context, KeyName, On, Operation as Row, Principal, Removal,
+    Action, Asked, CanonicalId, Circumstances, Context, KeyName, On, Operation as Row, Principal, Removal,
     Request as Question, Resource, Verdict, decide, decide_write,
 };
 use esker_s3::request::Request;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, GroupId, ObjectKey};
+use esker_types::{BucketName, FormatLevel, GroupId, ObjectKey, Timestamp};
 use existing::Existing;
 use http::HeaderMap;
 use operations::{Removes, is_change, makes_version, names_version, removes_versions};
@@ -254,6 +254,22 @@ impl<'a> Sender<'a> {
         removes: Removes,
         specific: &dyn Fn(Context) -> Context,
     ) -> Result<Removal, S3Error> {
+        let removal = self.decide_at(self.decided_at, need, removes, specific)?;
+        if self.access_time != self.decided_at
+            && self.decide_at(self.access_time, need, removes, specific)? == Removal::Refused
+        {
+            return Ok(Removal::Refused);
+        }
+        Ok(removal)
+    }
+
+    fn decide_at(
+        &self,
+        time: Timestamp,
+        need: &Need<'_>,
+        removes: Removes,
+        specific: &dyn Fn(Context) -> Context,
+    ) -> Result<Removal, S3Error> {
         let first = &*self.objects.first_account();
         let (owner, bucket) = match need.owner {
             Owner::Bucket(bucket) => {
@@ -266,7 +282,7 @@ impl<'a> Sender<'a> {
         };
         let policies = self.policies(bucket.as_ref());
         let make = || {
-            let circumstances = self.circumstances(owner.unwrap_or(first).id);
+            let circumstances = Circumstances { time, ..self.circumstances(owner.unwrap_or(first).id) };
             let context = specific(Context::for_policies(&circumstances, &policies));
             match need.existing {
                 Some(existing) => existing.describe(need.action, context),

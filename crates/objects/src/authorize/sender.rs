@@ -29,6 +29,8 @@ pub struct Sender<'a> {
     pub(super) arrived_at: Timestamp,
     /// The value of `aws:CurrentTime`. It is later than the arrival if the request is decided again after its body.
     pub decided_at: Timestamp,
+    /// The same moment as an [`Objects::access_time`]. If they differ, either may be wrong, so policies must allow both.
+    pub access_time: Timestamp,
     pub(super) source_ip: IpAddr,
     pub(super) is_secure: bool,
     /// None: nobody signed.
@@ -61,6 +63,7 @@ impl<'a> Sender<'a> {
             head,
             arrived_at,
             decided_at: arrived_at,
+            access_time: arrived_at,
             source_ip,
             is_secure: scheme == Scheme::Https,
             signature: signed.map(|signed| signed.signed),

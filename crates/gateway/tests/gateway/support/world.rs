@@ -145,7 +145,7 @@ impl World {
     }
 
     pub fn request(&self, method: &'static str, target: &str) -> RequestBuilder {
-        RequestBuilder::new(self.address, self.clock.now(), method, target)
+        RequestBuilder::new(self.address, self.clock.local_now(), method, target)
     }
 
     pub fn get(&self, target: &str) -> RequestBuilder {
