@@ -9,8 +9,11 @@ use esker_types::{BucketName, ClusterId, FormatLevel, GroupId, Sequence, Timesta
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 
-/// The second version adds further groups. A backup without any keeps the first, which earlier releases read.
-const VERSION: u8 = 2;
+/// The second version adds further groups, and the third [`Extent`]. A catalog takes the lowest that can hold it, so that earlier
+/// releases read it.
+const VERSION: u8 = 3;
+/// How the names of partial backups end.
+pub(crate) const PARTIAL: &str = "-partial";
 /// How the names of salvaged backups end.
 pub(crate) const SALVAGED: &str = "-salvaged";
 
@@ -28,6 +31,15 @@ pub enum Origin {
     },
 }
 
+/// How much of its origin a backup has.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Extent {
+    /// These further groups did not answer. Each is taken from an earlier backup, or else missing.
+    Partial(Vec<GroupId>),
+    /// Everything.
+    Whole,
+}
+
 /// One backup. Its own fields describe group 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Catalog {
@@ -35,6 +47,8 @@ pub struct Catalog {
     pub cluster: ClusterId,
     /// Where its rows came from.
     pub origin: Origin,
+    /// How much of that it has.
+    pub extent: Extent,
     /// When the last change in it was made, by the cluster's clock.
     pub time: Timestamp,
     /// The format level of its rows.
@@ -55,8 +69,27 @@ impl Catalog {
     /// Names sort by time, and end in a digest that tells backups of the same moment apart.
     pub fn name(&self) -> String {
         let (second, micros) = (format_amz_date(self.time.seconds()), self.time.0 % 1_000_000);
-        let suffix = if self.origin == Origin::Live { "" } else { SALVAGED };
+        let suffix = match self.origin {
+            Origin::Live if self.skipped().is_empty() => "",
+            Origin::Live => PARTIAL,
+            Origin::Salvaged { .. } => SALVAGED,
+        };
         format!("{second}-{micros:06}{}{suffix}", hex::encode(&Sha256::digest(self.encode())[..4]))
+    }
+
+    /// The groups that make it [partial](Extent::Partial).
+    pub fn skipped(&self) -> &[GroupId] {
+        if let Extent::Partial(groups) = &self.extent { groups } else { &[] }
+    }
+
+    /// Takes the skipped groups that it lacks from an earlier backup. Returns whether it now has them all.
+    pub fn carry_over(&mut self, earlier: Catalog) -> bool {
+        for (group, part) in earlier.further {
+            if self.skipped().contains(&group) {
+                self.further.entry(group).or_insert(part);
+            }
+        }
+        self.skipped().iter().all(|group| self.further.contains_key(group))
     }
 
     /// All groups, group 0 first.
@@ -97,7 +130,8 @@ impl Catalog {
 
     /// Whether a backup can have this name.
     pub(crate) fn is_name(name: &str) -> bool {
-        name.strip_suffix(SALVAGED).unwrap_or(name).split_once('-').is_some_and(|(second, rest)| {
+        let stem = name.strip_suffix(SALVAGED).or(name.strip_suffix(PARTIAL)).unwrap_or(name);
+        stem.split_once('-').is_some_and(|(second, rest)| {
             parse_amz_date(second).is_some()
                 && rest.len() == 14
                 && rest.bytes().all(|it| it.is_ascii_hexdigit())
@@ -105,7 +139,12 @@ impl Catalog {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut w = Writer::versioned(if self.further.is_empty() { 1 } else { VERSION });
+        let version = match self.extent {
+            Extent::Whole if self.further.is_empty() => 1,
+            Extent::Whole => 2,
+            _ => VERSION,
+        };
+        let mut w = Writer::versioned(version);
         w.raw(self.cluster.as_bytes());
         match self.origin {
             Origin::Live => w.u8(0),
@@ -123,10 +162,14 @@ impl Catalog {
                 w.raw(&id.0);
             });
         }
-        if !self.further.is_empty() {
+        if version > 1 {
             w.list(&Vec::from_iter(&self.further), |w, (group, part)| {
                 w.u16(group.0).bytes(&part.encode());
             });
+        }
+        match &self.extent {
+            Extent::Partial(groups) => _ = w.u8(0).list(groups, |w, group| _ = w.u16(group.0)),
+            Extent::Whole => {}
         }
         w.finish()
     }
@@ -158,6 +201,11 @@ impl Catalog {
                     .list(|r| Ok((GroupId(r.u16()?), Catalog::decode_up_to(r.bytes()?, 1)?)))?
                     .into_iter()
                     .collect(),
+            },
+            extent: match (version > 2).then(|| r.u8()).transpose()? {
+                None => Extent::Whole,
+                Some(0) => Extent::Partial(r.list(|r| r.u16().map(GroupId))?),
+                Some(_) => return Err(r.malformed()),
             },
         };
         r.finish().map(|()| catalog)

@@ -30,7 +30,7 @@ mod tests;
 pub mod wire;
 mod write;
 
-pub use catalog::{Catalog, Origin};
+pub use catalog::{Catalog, Extent, Origin};
 pub use lease::{Lease, Purpose};
 pub use prune::Pruned;
 pub use repository::{Check, Repository};

@@ -68,7 +68,12 @@ impl Repository {
         for older in self.names().await?.iter().filter(|older| older.as_str() < name) {
             match self.catalog(older).await {
                 Ok(other) if other.cluster != best.cluster => {}
-                Ok(other) if other.origin == Origin::Live => (regular, unreadable) = (Some(other), None),
+                Ok(mut other) if other.origin == Origin::Live => {
+                    if let Some(earlier) = regular {
+                        other.carry_over(earlier);
+                    }
+                    (regular, unreadable) = (Some(other), None);
+                }
                 Ok(other) => best.merge(other),
                 Err(error) if !error.is_unreadable_file() => return Err(error),
                 Err(error) if older.ends_with(SALVAGED) => unreadable = Some(error),

@@ -34,6 +34,7 @@ fn catalog(time: u64, origin: Origin) -> Catalog {
         further: Default::default(),
         cluster: ClusterId::from_bytes([1; 16]),
         origin,
+        extent: Extent::Whole,
         time: Timestamp(time),
         level: FormatLevel::Four,
         buckets: vec![(BucketName::parse("bucket").unwrap(), Sequence(2))],

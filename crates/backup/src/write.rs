@@ -1,7 +1,7 @@
 //! Copies rows and blobs into a repository, skipping what it already has.
 
 use crate::piece::{Cutter, PieceId};
-use crate::{Catalog, Error, FileState, Origin, Repository, Row, TRANSFERS, file};
+use crate::{Catalog, Error, Extent, FileState, Origin, Repository, Row, TRANSFERS, file};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_index::backup::{Inventory, portable};
@@ -143,6 +143,7 @@ impl<'a> IndexWriter<'a> {
         Ok(Catalog {
             cluster,
             origin,
+            extent: Extent::Whole,
             time: inventory.group.time,
             level: inventory.group.level,
             buckets: inventory.buckets,

@@ -160,7 +160,7 @@ impl OperatorAction {
     /// All parameters of a command; any other is refused. `None` for a question: those were released ignoring unknown ones.
     pub(crate) fn parameters(self) -> Option<&'static [&'static str]> {
         Some(match self {
-            OperatorAction::HoldBackup => &["step", "holder"],
+            OperatorAction::HoldBackup => &["step", "holder", "skip"],
             OperatorAction::AcceptDataLoss => &["step", "blobs"],
             OperatorAction::Key(KeyAction::Activate) | OperatorAction::RetireRootKey => &["key"],
             OperatorAction::Key(KeyAction::Rewrap) => &["from", "after"],

@@ -62,14 +62,30 @@ impl BackupService {
         request: BackupRequest,
     ) -> Result<BackupReply, ControlError> {
         let reply = match request {
-            BackupRequest::Hold(holder) => {
-                self.check_groups().await?;
-                self.mark_lineage().await?;
-                self.propose(HoldGarbage { holder }.into()).await?
+            // Earlier releases would prune the files of a partial backup.
+            BackupRequest::Probe if self.proposer.level(GroupId::DIRECTORY) < FormatLevel::Six => {
+                Bytes::new()
             }
-            BackupRequest::Renew(holder) => self.propose(RenewGarbageHold { holder }.into()).await?,
-            BackupRequest::Release(holder) => self.propose(ReleaseGarbage { holder }.into()).await?,
-            BackupRequest::Rows => return self.rows().await.map(frames),
+            BackupRequest::Probe => {
+                self.silent_groups(&[]).await?.into_iter().flat_map(|group| group.0.to_be_bytes()).collect()
+            }
+            BackupRequest::Hold(holder, skipped) => {
+                // The hold of a backup that can't finish would keep garbage and new groups waiting for ten minutes.
+                if let Some(GroupId(group)) = self.silent_groups(&skipped).await?.first() {
+                    return Err(ControlError::Refused(format!(
+                        "Raft group {group} does not answer, and a complete backup needs all groups. See esker admin groups"
+                    )));
+                }
+                self.mark_lineage().await?;
+                self.propose(HoldGarbage { holder }.into(), &skipped).await?
+            }
+            BackupRequest::Renew(holder, skipped) => {
+                self.propose(RenewGarbageHold { holder }.into(), &skipped).await?
+            }
+            BackupRequest::Release(holder, skipped) => {
+                self.propose(ReleaseGarbage { holder }.into(), &skipped).await?
+            }
+            BackupRequest::Rows(skipped) => return self.rows(&skipped).await.map(frames),
             BackupRequest::Blob(blob, range) => {
                 // A backup reads whole blobs.
                 let info = BlobInfo { blob, length: range.last.saturating_add(1) };
@@ -163,7 +179,7 @@ impl BackupService {
     /// Those of these blobs that the index refers to.
     async fn in_use(&self, blobs: &BTreeSet<BlobId>) -> Result<BTreeSet<BlobId>, ControlError> {
         let (mut batches, mut inventories, mut used) =
-            (self.rows().await?, BTreeMap::<GroupId, Inventory>::new(), BTreeSet::new());
+            (self.rows(&[]).await?, BTreeMap::<GroupId, Inventory>::new(), BTreeSet::new());
         while let Some((group, rows)) = batches.try_next().await.map_err(unavailable)? {
             let inventory = inventories.entry(group).or_default();
             for (key, value) in rows {
@@ -195,9 +211,9 @@ impl BackupService {
     }
 
     /// Takes, renews or releases a hold in all groups. Group 0 comes first, since no group opens while that has one (scale 11).
-    async fn propose(&self, command: CommandBody) -> Result<Bytes, ControlError> {
+    async fn propose(&self, command: CommandBody, skipped: &[GroupId]) -> Result<Bytes, ControlError> {
         self.propose_to(GroupId::DIRECTORY, command.clone()).await?;
-        let further = self.proposer.groups().await.map_err(unavailable)?.open().split_off(1);
+        let further = self.further_groups(skipped).await?;
         join_all(further.into_iter().map(|group| self.propose_to(group, command.clone())))
             .await
             .into_iter()
@@ -205,17 +221,17 @@ impl BackupService {
         Ok(Bytes::copy_from_slice(self.cluster.as_bytes()))
     }
 
-    /// Refuses a backup that can't finish, before its hold keeps garbage and new groups waiting for ten minutes.
-    async fn check_groups(&self) -> Result<(), ControlError> {
-        let further = self.proposer.groups().await.map_err(unavailable)?.open().split_off(1);
+    async fn further_groups(&self, skipped: &[GroupId]) -> Result<Vec<GroupId>, ControlError> {
+        let open = self.proposer.groups().await.map_err(unavailable)?.open();
+        Ok(open.into_iter().skip(1).filter(|group| !skipped.contains(group)).collect())
+    }
+
+    async fn silent_groups(&self, skipped: &[GroupId]) -> Result<Vec<GroupId>, ControlError> {
+        let further = self.further_groups(skipped).await?;
         let ask = |group| timeout(GROUP_DEADLINE, self.proposer.ask(group, GetGroupLoad));
         let answers = join_all(further.iter().copied().map(ask)).await;
-        match further.iter().zip(answers).find(|(_, answer)| !matches!(answer, Ok(Ok(_)))) {
-            Some((GroupId(group), _)) => Err(ControlError::Refused(format!(
-                "Raft group {group} does not answer, and a backup needs all groups. See esker admin groups"
-            ))),
-            None => Ok(()),
-        }
+        let silent = further.into_iter().zip(answers).filter(|(_, answer)| !matches!(answer, Ok(Ok(_))));
+        Ok(silent.map(|(group, _)| group).collect())
     }
 
     async fn propose_to(&self, group: GroupId, command: CommandBody) -> Result<(), ControlError> {
@@ -234,7 +250,7 @@ impl BackupService {
     }
 
     /// The rows of all groups as of one moment.
-    async fn rows(&self) -> Result<GroupBatches, ControlError> {
+    async fn rows(&self, skipped: &[GroupId]) -> Result<GroupBatches, ControlError> {
         let view = self.views.refresh().await.map_err(unavailable)?;
         let groups = view.raft_groups();
         if groups.open().len() == 1 {
@@ -247,7 +263,7 @@ impl BackupService {
             };
             (group, all.iter().filter(|(node, _)| may_lead(node)).cloned().collect())
         };
-        let others = groups.open().into_iter().map(others).collect();
+        let others = groups.open().into_iter().filter(|group| !skipped.contains(group)).map(others).collect();
         export_moment(self.replicas.as_ref(), self.network.clone(), &others).await.map_err(unavailable)
     }
 

@@ -74,6 +74,15 @@ impl Lineage {
         (&own - &shared).into_iter().chain([&*self.name]).collect()
     }
 
+    /// The names of the regular backups in its history, oldest first.
+    pub(super) fn ancestors<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a str> {
+        let own = history(vec![self], all);
+        all.iter()
+            .filter(|it| it.origin == Origin::Live && own.contains(&*it.name))
+            .map(|it| &*it.name)
+            .collect()
+    }
+
     /// The newest backup of each history that it does not continue, newest first.
     pub(super) fn rivals<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a Lineage> {
         let (own, mut rivals) = (history(vec![self], all), Vec::<&Lineage>::new());

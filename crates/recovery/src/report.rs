@@ -21,6 +21,9 @@ pub(super) struct Report {
     cluster: String,
     time: String,
     salvaged: bool,
+    /// The further groups that did not answer, which makes the backup partial.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped_groups: Vec<u16>,
     /// The sequence of each bucket.
     buckets: BTreeMap<String, u64>,
     /// When each further group last changed; none for one that group 0 lists and the backup lacks.
@@ -117,6 +120,7 @@ impl Report {
             cluster: catalog.cluster.to_string(),
             time: format_iso8601(catalog.time),
             salvaged: catalog.origin != Origin::Live,
+            skipped_groups: catalog.skipped().iter().map(|group| group.0).collect(),
             buckets: catalog
                 .groups()
                 .flat_map(|(_, part)| &part.buckets)
@@ -187,7 +191,15 @@ impl fmt::Display for Report {
                  missing: writes, deletions, and changes of users, keys and policies."
             )?;
         }
-        for (group, time) in self.groups.iter().filter(|_| self.salvaged) {
+        if !self.skipped_groups.is_empty() {
+            writeln!(
+                f,
+                "It is partial: these Raft groups did not answer, and only earlier backups have their buckets."
+            )?;
+        }
+        for (group, time) in
+            self.groups.iter().filter(|(group, _)| self.salvaged || self.skipped_groups.contains(group))
+        {
             match time {
                 Some(time) => writeln!(f, "Group {group} is as of {time}.")?,
                 None => writeln!(

@@ -121,7 +121,7 @@ impl Restore {
         let mut missing = repository.missing(&catalog).await?;
         if loss == DataLoss::Refused {
             let report = report(missing.clone()).await?;
-            if catalog.origin != Origin::Live || report.has_new_losses() {
+            if catalog.origin != Origin::Live || !catalog.skipped().is_empty() || report.has_new_losses() {
                 let why =
                     "nothing was restored, because data may be lost. To go ahead, give --accept-data-loss";
                 return Err(refuse(&render(&report, ""), why));

@@ -10,8 +10,8 @@ use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
 use esker_backup::{
-    BlobSource, Catalog, Check, Copied, Error, FILE_BYTES_MAX, IndexWriter, Lease, Origin, Pruned, Purpose,
-    Repository, Row,
+    BlobSource, Catalog, Check, Copied, Error, Extent, FILE_BYTES_MAX, IndexWriter, Lease, Origin, Pruned,
+    Purpose, Repository, Row,
 };
 use esker_cli::{ConnectionArgs, FormatArgs};
 use esker_client::{Client, Method, Policy, Request};
@@ -65,12 +65,12 @@ fn backups_to_keep(text: &str) -> Result<NonZeroUsize, &'static str> {
 
 impl Backup {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
-        let cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
+        let mut cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
         let repository = self.location.open(if self.repair { Check::Content } else { Check::Length }).await?;
         let mut is_holding = false;
         // Garbage is held only once the wait for a prune is over, since the cluster frees no space meanwhile.
         let saved = lease::hold(&repository, Purpose::Backup, async |lease| {
-            let id = cluster.hold("take").await?;
+            let id = cluster.take_hold().await?;
             is_holding = true;
             tokio::select! {
                 saved = cluster.copy(id, lease) => saved,
@@ -89,6 +89,12 @@ impl Backup {
             esker_cli::terminal::answer(&render(&outcome));
             return Err(BackupError::Refused(
                 "the backup is incomplete: the cluster no longer has the data of what is listed. All else was saved. If the data is gone for good, run `esker accept-loss`".to_owned(),
+            ));
+        }
+        if !catalog.skipped().is_empty() {
+            esker_cli::terminal::answer(&render(&outcome));
+            return Err(BackupError::Refused(
+                "only a partial backup was saved, and nothing was pruned: a complete backup needs all groups. See esker admin groups".to_owned(),
             ));
         }
         if let Err(error) = refuse_misdated(&repository, &catalog).await {
@@ -128,6 +134,17 @@ async fn refuse_misdated(repository: &Repository, fresh: &Catalog) -> Result<(),
     )))
 }
 
+/// Gives a partial backup each skipped group as it was last saved, so that the newest backup is still the best to restore.
+async fn carry_over(repository: &Repository, partial: &mut Catalog) -> Result<(), Error> {
+    let ((all, _), lineage) = (survey(repository).await?, Lineage::of(partial));
+    for name in lineage.ancestors(&all).into_iter().rev() {
+        if partial.carry_over(repository.catalog(name).await?) {
+            break;
+        }
+    }
+    Ok(())
+}
+
 async fn prune(
     repository: &Repository,
     fresh: &Catalog,
@@ -153,24 +170,30 @@ async fn prune(
 pub(super) struct Cluster {
     client: Client,
     holder: u64,
+    /// The further groups that are left out, because they don't answer.
+    skipped: Vec<GroupId>,
 }
 
 impl Cluster {
     pub(super) fn new(connection: ConnectionArgs) -> Result<Cluster, String> {
         let client = connection.client().map_err(|error| error.to_string())?;
-        Ok(Cluster { client: client.with_policy(NODE_POLICY), holder: OsRandom.u64() })
+        Ok(Cluster { client: client.with_policy(NODE_POLICY), holder: OsRandom.u64(), skipped: Vec::new() })
     }
 
     async fn copy(&self, id: ClusterId, lease: &Lease<'_>) -> Result<(Catalog, Copied, Report), Error> {
         let repository = lease.repository();
         let mut writer = IndexWriter::new(repository, is_catalog_row);
         self.read_rows(async |group, rows| writer.add(group, rows).await).await?;
-        let (catalog, mut copied) = writer.finish(id, |_| Origin::Live).await?;
+        let (mut catalog, mut copied) = writer.finish(id, |_| Origin::Live).await?;
         let mut batches = repository.blobs(&catalog);
         while let Some(blobs) = batches.try_next().await? {
             repository.copy_blobs(&blobs, self, &mut copied).await?;
         }
         drop(batches);
+        if !self.skipped.is_empty() {
+            catalog.extent = Extent::Partial(self.skipped.clone());
+            carry_over(repository, &mut catalog).await?;
+        }
         // Only if the hold lasted until now is missing data lost, and not just deleted meanwhile.
         self.hold("renew").await?;
         lease.commit(&catalog).await?;
@@ -184,7 +207,7 @@ impl Cluster {
         &self,
         mut take: impl AsyncFnMut(GroupId, Vec<Row>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let reply = self.client.open(Request::operator(Method::GET, "ReadBackup")).await;
+        let reply = self.client.open(self.skipping(Request::operator(Method::GET, "ReadBackup"))).await;
         let reply = reply.map_err(|error| Error::Source(describe(&self.client, &error)))?;
         let (mut download, mut frames) = (ReadAhead::new(reply.into_body()), FrameReader::default());
         let stopped = |reason: &str| {
@@ -202,13 +225,36 @@ impl Cluster {
         }
     }
 
-    /// Takes, renews or releases the hold on garbage.
-    async fn hold(&self, step: &str) -> Result<ClusterId, Error> {
-        let reply = self.ask(Method::POST, &format!("HoldBackup?step={step}&holder={}", self.holder)).await?;
-        let id = reply[..]
-            .try_into()
-            .map_err(|_| Error::Source("the endpoint is not an Esker node".to_owned()))?;
-        Ok(ClusterId::from_bytes(id))
+    fn skipping(&self, request: Request) -> Request {
+        let groups: Vec<_> = self.skipped.iter().map(|group| group.0.to_string()).collect();
+        request.query_some("skip", (!groups.is_empty()).then(|| groups.join("_")))
+    }
+
+    async fn hold_step(&self, step: &str) -> Result<Bytes, esker_client::Error> {
+        let request =
+            Request::operator(Method::POST, "HoldBackup").query("step", step).query("holder", self.holder);
+        Ok(self.client.send(self.skipping(request).repeatable()).await?.into_body())
+    }
+
+    /// Takes the hold on garbage in all groups, or else in those that answer.
+    async fn take_hold(&mut self) -> Result<ClusterId, Error> {
+        let mut taken = self.hold_step("take").await;
+        if matches!(taken, Err(esker_client::Error::Refused(_))) {
+            // Earlier releases refuse the probe.
+            let silent = self.hold_step("probe").await.unwrap_or_default();
+            self.skipped = silent.as_chunks().0.iter().map(|id| GroupId(u16::from_be_bytes(*id))).collect();
+            if !self.skipped.is_empty() {
+                taken = self.hold_step("take").await;
+            }
+        }
+        let id = taken.map_err(|error| Error::Source(describe(&self.client, &error)))?[..].try_into();
+        id.map(ClusterId::from_bytes)
+            .map_err(|_| Error::Source("the endpoint is not an Esker node".to_owned()))
+    }
+
+    /// Renews or releases the hold.
+    async fn hold(&self, step: &str) -> Result<(), Error> {
+        self.hold_step(step).await.map(drop).map_err(|error| Error::Source(describe(&self.client, &error)))
     }
 
     async fn keep_holding(&self) -> Error {

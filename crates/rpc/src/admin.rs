@@ -3,7 +3,7 @@
 use crate::storage::BlobInfo;
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_types::{BlobId, ByteRange, ErasureMode, NodeId};
+use esker_types::{BlobId, ByteRange, ErasureMode, GroupId, NodeId};
 use futures::stream::BoxStream;
 use std::num::{NonZeroU8, NonZeroU64};
 use std::time::Duration;
@@ -61,17 +61,19 @@ pub enum AdminRequest {
 /// The reply to an [`AdminRequest`] that has no result.
 pub const EMPTY_REPLY: &str = "{}";
 
-/// What `esker backup` and `esker accept-loss` ask of a node.
+/// What `esker backup` and `esker accept-loss` ask of a node. A list of groups names the further ones to leave out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupRequest {
+    /// Which further groups a partial backup has to leave out. The reply has two bytes for each, big-endian.
+    Probe,
     /// Takes a hold on garbage for this holder. The reply is the cluster's id.
-    Hold(u64),
+    Hold(u64, Vec<GroupId>),
     /// Extends that hold. Refused if it has expired.
-    Renew(u64),
+    Renew(u64, Vec<GroupId>),
     /// Ends that hold.
-    Release(u64),
+    Release(u64, Vec<GroupId>),
     /// All rows of the index as of one moment, after every write that was acknowledged so far.
-    Rows,
+    Rows(Vec<GroupId>),
     /// A blob as it is stored. It is empty if every replica lacks it or is damaged.
     Blob(BlobId, ByteRange),
     /// Which of these blobs no storage node has intact. The reply has a byte for each: 1 if it is lost, otherwise 0.

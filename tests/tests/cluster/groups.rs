@@ -117,6 +117,9 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
     let outage = format!("group {stopped} has no leader");
     let (stopped, serving) = (bucket_in(&cluster, stopped).await, bucket_in(&cluster, serving).await);
     stopped.put("key", b"kept").await;
+    let repository = scratch_dir();
+    let back_up = |node: &Node| esker_aws(node, &["backup", text(repository.path()), "--keep", "1"]);
+    back_up(cluster.node(0)).success();
     let members: Vec<String> = cluster.nodes().iter().map(Node::cluster_address).collect();
     let gateway = cluster.add_with(&["--join", &members.join(","), "--roles", "gateway"]);
     cluster.await_ready();
@@ -144,17 +147,27 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
     let health =
         run(esker().args(["health", "--cluster", "--timeout", "30s", "--address", &console])).failure();
     assert!(health.contains(&outage), "{health}");
-    assert!(
-        esker_aws(cluster.node(asked), &["backup", text(scratch_dir().path())])
-            .failure()
-            .contains("needs all groups")
-    );
+    let partial = back_up(cluster.node(asked));
+    assert!(partial.stdout.contains("It is partial"), "{}{}", partial.stdout, partial.stderr);
+    assert!(partial.failure().contains("needs all groups"));
+    let names = run(esker().args(["restore", "--list", text(repository.path())])).success();
+    assert!(names.lines().map(|name| name.ends_with("-partial")).eq([false, true]), "{names}");
     make_bucket(cluster.node(asked).s3(), "meanwhile");
     cluster.await_ready();
 
     victims.iter().for_each(|index| cluster.node_mut(*index).start());
     cluster.await_healthy();
     assert_eq!(stopped.get("key").await.as_deref(), Some(&b"kept"[..]));
+
+    // The partial backup has what was written during the outage, and the stopped group from before it.
+    let (key, unused) = (cluster.node(0).data_dir().join("identity.key"), scratch_dir());
+    let restore = ["restore", text(repository.path()), "--identity-key", text(&key), "--data-dir"];
+    assert!(run(esker().args(restore).arg(unused.path())).failure().contains("--accept-data-loss"));
+    let copy = restored(1, repository.path(), &key, &["--accept-data-loss"]);
+    for (name, key, body) in [(stopped.name, "key", "kept"), (serving.name, "new", "x")] {
+        let bucket = Bucket { client: sdk::patient_client(copy.node(0)), name };
+        assert_eq!(bucket.get(key).await.as_deref(), Some(body.as_bytes()));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,6 @@
 //! Decides which backups and files a prune deletes.
 
+use crate::catalog::PARTIAL;
 use crate::piece::PieceId;
 use crate::{Origin, file};
 use esker_types::{ClusterId, DataId};
@@ -33,9 +34,11 @@ pub(super) fn plan(backups: &[Listed], fresh: &str, keep: NonZeroUsize) -> Optio
     let cluster = backups.iter().find(|backup| backup.name == fresh)?.cluster;
     let is_regular = |backup: &Listed| backup.cluster == cluster && backup.origin == Origin::Live;
     let counts = |backup: &Listed| is_regular(backup) && backup.is_own;
+    // However long a group was down, its complete backups are pushed out only by complete ones.
+    let displaces = |backup: &&Listed| counts(backup) && !backup.name.ends_with(PARTIAL);
     let mut plan = Plan::default();
     for (at, backup) in backups.iter().enumerate() {
-        let is_recent = backups[at + 1..].iter().filter(|newer| counts(newer)).nth(keep.get() - 1).is_none();
+        let is_recent = backups[at + 1..].iter().filter(displaces).nth(keep.get() - 1).is_none();
         let fate = match counts(backup) {
             false if is_regular(backup) => &mut plan.unrecognized,
             false => &mut plan.exempt,

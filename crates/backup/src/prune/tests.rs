@@ -494,3 +494,15 @@ fn coded_data_that_no_catalog_names_stays_as_long_as_a_salvaged_backup() {
     world.store.files().present.remove(&format!("backups/{}", salvaged.name()));
     assert_eq!(prune(), (0, [false; 3]));
 }
+
+#[test]
+fn partial_backups_age_out_but_displace_none() {
+    let cluster = ClusterId::from_bytes([1; 16]);
+    let backups = ["1-partial", "2", "3-partial", "4-partial", "5"].map(|name| Listed {
+        name: name.to_owned(),
+        cluster,
+        origin: Origin::Live,
+        is_own: true,
+    });
+    assert_eq!(plan(&backups, "5", NonZeroUsize::new(2).unwrap()).unwrap().removed, ["1-partial"]);
+}

@@ -4,21 +4,29 @@ use super::{Parameters, invalid};
 use crate::reply::{Reply, ReplyBody, binary, pieces_of};
 use esker_rpc::{BackupReply, BackupRequest, BlobInfo, LossStep};
 use esker_s3::S3Error;
-use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId};
+use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, GroupId};
 use futures::TryStreamExt as _;
 
 pub(super) fn hold(given: &Parameters) -> Result<BackupRequest, S3Error> {
     let holder = given.parsed("holder")?.ok_or_else(|| invalid("holder"))?;
     match given.required("step")? {
-        "take" => Ok(BackupRequest::Hold(holder)),
-        "renew" => Ok(BackupRequest::Renew(holder)),
-        "release" => Ok(BackupRequest::Release(holder)),
+        "probe" => Ok(BackupRequest::Probe),
+        "take" => Ok(BackupRequest::Hold(holder, skipped(given)?)),
+        "renew" => Ok(BackupRequest::Renew(holder, skipped(given)?)),
+        "release" => Ok(BackupRequest::Release(holder, skipped(given)?)),
         _ => Err(invalid("step")),
     }
 }
 
+/// `skip` is a list of further groups, joined by underscores.
+fn skipped(given: &Parameters) -> Result<Vec<GroupId>, S3Error> {
+    let list = given.parsed::<String>("skip")?.unwrap_or_default();
+    let further = |text: &str| text.parse().ok().map(GroupId).filter(|group| *group != GroupId::DIRECTORY);
+    list.split_terminator('_').map(|text| further(text).ok_or_else(|| invalid("skip"))).collect()
+}
+
 pub(super) fn read(given: &Parameters) -> Result<BackupRequest, S3Error> {
-    let Some(data) = given.parsed::<u128>("data")? else { return Ok(BackupRequest::Rows) };
+    let Some(data) = given.parsed::<u128>("data")? else { return Ok(BackupRequest::Rows(skipped(given)?)) };
     let chunk = given.parsed("chunk")?.ok_or_else(|| invalid("chunk"))?;
     let length = given.parsed::<u64>("length")?.filter(|length| *length <= CHUNK_BYTES);
     let range = length.and_then(ByteRange::whole).ok_or_else(|| invalid("length"))?;
