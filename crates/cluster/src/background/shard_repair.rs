@@ -7,7 +7,7 @@ use crate::interrupted::Interrupted;
 use crate::stripe::{read_shard, stripe_of};
 use esker_index::query::{FindStripes, FindUnheld};
 use esker_rpc::{StorageError, StripeTask};
-use esker_types::DataId;
+use esker_types::{DataId, GroupId};
 
 /// How long after it was written a shard may still get its row without being read back (erasure 39), with a margin.
 const COMMIT_MILLIS: u64 = 120_000;
@@ -15,10 +15,17 @@ const COMMIT_MILLIS: u64 = 120_000;
 impl TaskContext {
     /// Examines a shard of any node, and replaces it if it is damaged. The damaged one becomes garbage.
     pub(super) async fn repair_shard(&self, shard: DataId) -> Verdict {
-        self.try_repair_shard(shard).await.unwrap_or_else(|error| {
-            tracing::info!(%shard, %error, "could not examine a damaged shard; trying again later");
-            Verdict::Retry
-        })
+        match self.try_repair_shard(shard).await {
+            Ok(verdict) => return verdict,
+            Err(error) => {
+                tracing::info!(%shard, %error, "could not examine a damaged shard; trying again later");
+            }
+        }
+        // While its group is stopped, only this keeps another node of the stripe from being given up. The retry repeats it.
+        if shard.group() != GroupId::DIRECTORY {
+            let _ = self.request_walk_soon().await;
+        }
+        Verdict::Retry
     }
 
     async fn try_repair_shard(&self, id: DataId) -> Result<Verdict, Interrupted> {

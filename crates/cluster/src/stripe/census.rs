@@ -1,5 +1,6 @@
 //! Compares stripe rows with what their nodes have, for the walk and before a node is given up (erasure 20, 21).
 
+use super::dependents::unseen_dependents;
 use super::{Dependents, StripeRows, erasure_status, estimate_dependents, is_gone, layout_of};
 use crate::background::Liveness;
 use crate::deadline::within;
@@ -119,7 +120,7 @@ impl Census {
     /// The counters and reports; empty below the format level of stripes. Linearizable.
     ///
     /// # Errors
-    /// Any group did not answer. So no node is given up while a group lacks its majority, of which the node may be a part.
+    /// Any group did not answer.
     pub async fn status(&self) -> Result<ErasureStatus, MetadataError> {
         let (status, silent) = self.partial_status().await?;
         match silent.first() {
@@ -154,8 +155,22 @@ impl Census {
     }
 
     /// Whether any stripe would be unreadable without a node, given the other nodes that answer.
+    ///
+    /// # Errors
+    /// Also while a group that has the node as a member lacks its majority.
     pub async fn dependents(&self, view: &ClusterView, node: NodeId) -> Result<Dependents, MetadataError> {
-        let status = self.status().await?;
+        let (status, silent) = self.partial_status().await?;
+        let is_member = |group: &&GroupId| {
+            view.raft_groups().get(**group).is_none_or(|entry| entry.holders.contains(&node))
+        };
+        if let Some(GroupId(group)) = silent.iter().find(is_member) {
+            return Err(MetadataError::Unavailable(format!(
+                "group {group} has no leader that a majority follows, and may need node {node}: bring its voters back"
+            )));
+        }
+        if !silent.is_empty() && view.erasure().ever_on && view.storage_nodes().contains(&node) {
+            return Ok(unseen_dependents(view, &status, &|other| self.liveness.of(other), node));
+        }
         // A node without shards may still have the last replica of a stripe.
         let may_have_data = status.nodes.iter().any(|(holder, _)| *holder == node)
             || !status.codes.is_empty() && view.storage_nodes().contains(&node);

@@ -6,7 +6,7 @@ use crate::planning::LivenessOf;
 use crate::view::ClusterView;
 use esker_index::query::ErasureStatus;
 use esker_index::records::ReportSource;
-use esker_types::{NodeId, Timestamp};
+use esker_types::{NodeId, NodeRole, NodeState, Timestamp};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 /// The stripes that would be unreadable without a node.
@@ -69,12 +69,9 @@ pub fn estimate_dependents(
     // The walk has counted the shards of nodes that are gone as missing, and group 0 takes no new ones there. A further group does
     // not know the nodes, so it may have committed a late one behind the walk.
     let takes_late_shards = !view.raft_groups().further.is_empty();
-    let is_absent = |other: NodeId| {
-        let has_all = |it: NodeLiveness| it.silent_for.is_zero() && !it.is_down() && !it.lacks_data();
-        match view.present(other) {
-            Some(_) => !liveness(other).is_some_and(has_all),
-            None => takes_late_shards,
-        }
+    let is_absent = |other: NodeId| match view.present(other) {
+        Some(_) => !liveness(other).as_ref().is_some_and(has_all),
+        None => takes_late_shards,
     };
     let absent = status.nodes.iter().filter(|(other, _)| is_absent(*other)).count();
     if report.unavailable == 0 && status.codes.iter().all(|(code, _)| absent <= code.parity()) {
@@ -82,6 +79,41 @@ pub fn estimate_dependents(
     } else {
         Dependents::Possible
     }
+}
+
+/// The same while a group does not answer, so that neither its stripes nor their codes are known. Every code survives the loss
+/// of one shard, so none may be missing elsewhere.
+pub(super) fn unseen_dependents(
+    view: &ClusterView,
+    status: &ErasureStatus,
+    liveness: &LivenessOf<'_>,
+    node: NodeId,
+) -> Dependents {
+    let walk = WalkReport::of(status);
+    let has_new_damage = status.reports.iter().any(|(source, record)| {
+        matches!(source, ReportSource::Node(other) if *other != node)
+            && NodeReport::from_record(record).walk_wanted_at > walk.whole_at
+    });
+    // A lost node is removed once its shards are rebuilt.
+    let is_rebuilding = view
+        .nodes()
+        .iter()
+        .any(|(_, it)| it.state == NodeState::Lost && it.info.roles.has(NodeRole::Storage));
+    let is_absent = |other: NodeId| other != node && !liveness(other).as_ref().is_some_and(has_all);
+    if walk.whole_at == Timestamp(0)
+        || has_new_damage
+        || is_rebuilding
+        || walk.unavailable > 0
+        || view.storage_nodes().into_iter().any(is_absent)
+    {
+        Dependents::Possible
+    } else {
+        Dependents::None
+    }
+}
+
+fn has_all(node: &NodeLiveness) -> bool {
+    node.silent_for.is_zero() && !node.is_down() && !node.lacks_data()
 }
 
 #[cfg(test)]
@@ -153,5 +185,30 @@ mod tests {
         assert_eq!(estimate_dependents(&view, &status, &down(&[1]), NodeId(1)), Dependents::Possible);
         status.nodes.pop();
         assert_eq!(estimate_dependents(&view, &status, &down(&[1]), NodeId(1)), Dependents::None);
+    }
+
+    #[test]
+    fn unseen_stripes_can_spare_a_node_only_if_they_lack_nothing_else() {
+        let unseen = |view: &ClusterView, absent: &[u64], damaged_at| {
+            let walk = WalkReport { whole_at: Timestamp(5), ..WalkReport::default() };
+            let node = NodeReport { walk_wanted_at: Timestamp(damaged_at), ..NodeReport::default() };
+            let reports =
+                [(ReportSource::Walk, walk.figures()), (ReportSource::Node(NodeId(2)), node.figures())];
+            let reports =
+                reports.map(|(source, figures)| (source, ReportRecord { at: Timestamp(9), figures })).into();
+            unseen_dependents(
+                view,
+                &ErasureStatus { reports, ..ErasureStatus::default() },
+                &down(absent),
+                NodeId(1),
+            )
+        };
+        let four = view(&[Active; 4], &[]);
+        assert_eq!(unseen(&four, &[1], 4), Dependents::None);
+        let never_whole = unseen_dependents(&four, &ErasureStatus::default(), &down(&[1]), NodeId(1));
+        assert_eq!(never_whole, Dependents::Possible);
+        assert_eq!(unseen(&four, &[1], 6), Dependents::Possible, "the damage may not be repaired");
+        assert_eq!(unseen(&four, &[1, 2], 4), Dependents::Possible);
+        assert_eq!(unseen(&five(), &[1], 4), Dependents::Possible, "one node was given up already");
     }
 }

@@ -111,6 +111,8 @@ pub struct WalkReport {
     pub stuck_shards: u64,
     /// The nodes that were overdue when the latest walk began, so that a restart does not forget them (erasure 21).
     pub overdue: [Option<NodeId>; 8],
+    /// When the last walk began that counted the stripes of all groups; 0 if any was damaged.
+    pub whole_at: Timestamp,
 }
 
 impl WalkReport {
@@ -155,6 +157,7 @@ impl WalkReport {
             counted_digest: figure(record, 24),
             abandoned_shards: figure(record, 25),
             stuck_shards: figure(record, 26),
+            whole_at: Timestamp(figure(record, 35)),
             overdue: std::array::from_fn(|_| overdue.next().filter(|id| *id != 0).map(NodeId)),
         }
     }
@@ -190,6 +193,7 @@ impl WalkReport {
             (26, self.stuck_shards),
         ];
         figures.extend((OVERDUE_FIRST..).zip(self.overdue.into_iter().flatten().map(|node| node.0)));
+        figures.push((35, self.whole_at.0));
         figures
     }
 }
@@ -212,7 +216,7 @@ mod tests {
     #[test]
     fn figures_keep_their_numbers_and_unknown_ones_are_ignored() {
         assert_eq!(NodeReport::from_record(&record(20)).figures(), record(6).figures);
-        assert_eq!(WalkReport::from_record(&record(40)).figures(), record(34).figures);
+        assert_eq!(WalkReport::from_record(&record(40)).figures(), record(35).figures);
     }
 
     #[test]

@@ -160,6 +160,10 @@ impl<'a> Walk<'a> {
                 self.report = self.findings.report(&self.report, to_balance_bytes);
             }
             if is_last {
+                if self.report.is_surveyed() {
+                    self.report.whole_at =
+                        if self.report.damaged == 0 { self.report.started_at } else { NEVER };
+                }
                 return Ok(Some(pass));
             }
             if limit.is_some() && self.reported_at.elapsed() >= self.job.timing.report_interval {

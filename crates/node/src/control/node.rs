@@ -21,7 +21,7 @@ use esker_index::query::ErasureStatus;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
     AdminApi, AdminRequest, BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest,
-    EMPTY_REPLY, Formation, Hello, IdentityKeyBytes, JoinStage, MetadataError, SettingsChange,
+    EMPTY_REPLY, Formation, Hello, IdentityKeyBytes, JoinStage, SettingsChange,
 };
 use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo};
 use std::sync::{Arc, OnceLock};
@@ -124,23 +124,8 @@ impl NodeControl {
         view: &ClusterView,
         node: NodeId,
     ) -> Result<Dependents, ControlError> {
-        let census = &self.member()?.census;
-        let unavailable = |error: MetadataError| ControlError::Unavailable(error.to_string());
-        if view.erasure().ever_on && view.storage_nodes().contains(&node) {
-            return census.dependents(view, node).await.map_err(unavailable);
-        }
-        // The node has no shards, so only a group of which it is a member can need it.
-        let (_, silent) = census.partial_status().await.map_err(unavailable)?;
-        let is_member = |group: &GroupId| {
-            view.raft_groups().get(*group).is_none_or(|entry| entry.holders.contains(&node))
-        };
-        match silent.into_iter().find(is_member) {
-            None => Ok(Dependents::None),
-            Some(group) => Err(ControlError::Unavailable(format!(
-                "group {} has no leader that a majority follows, and may need node {node}: bring its voters back",
-                group.0
-            ))),
-        }
+        let found = self.member()?.census.dependents(view, node).await;
+        found.map_err(|error| ControlError::Unavailable(error.to_string()))
     }
 
     async fn settle(&self, node: NodeId, verdict: Verdict) -> Result<(), ControlError> {
