@@ -25,7 +25,7 @@ groups:
           summary: "No node of {{ $labels.job }} hears a majority of the metadata nodes"
           description: "Nothing is answered until a majority of the nodes that vote is back; nothing is lost. `esker admin status` tells which nodes are missing."
       - alert: EskerGroupUnavailable
-        expr: max by (job) (esker_gateway_silent_groups unless on (job, instance) (esker_cluster_metadata_silent_seconds > 10)) > 0
+        expr: max by (job) (esker_gateway_silent_groups unless on (job, instance) (esker_cluster_metadata_silent_seconds > 10)) > 0 or max by (job) (esker_cluster_groups_without_quorum) > 0
         for: 30s
         labels: {severity: critical}
         annotations:

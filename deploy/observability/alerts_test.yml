@@ -108,6 +108,19 @@ tests:
       - eval_time: 3m
         alertname: EskerGroupUnavailable
         exp_alerts: []
+  - name: "EskerGroupUnavailable: nobody asks for the group's buckets"
+    interval: 15s
+    input_series:
+      - {series: 'esker_gateway_silent_groups{job="esker", instance="a:9001"}', values: "0x8"}
+      - {series: 'esker_cluster_groups_without_quorum{job="esker", instance="a:9001"}', values: "0 1x7"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: EskerGroupUnavailable
+        exp_alerts:
+          - exp_labels: {job: esker, severity: critical}
+            exp_annotations:
+              summary: "Raft groups of esker don't answer: 1"
+              description: "Requests for its buckets get 503 until a majority of its voters is back; nothing is lost. `esker admin status` names the group and its buckets."
   - name: "EskerGroupUnavailable: a gateway that does not hear group 0 has other alerts"
     interval: 15s
     input_series:

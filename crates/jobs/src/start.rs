@@ -124,7 +124,7 @@ fn of_cluster(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Bo
             settings: Arc::clone(settings),
             first_node_at: None,
         }),
-        Box::new(GroupUpkeep { proposer: proposer.clone(), liveness }),
+        Box::new(GroupUpkeep { proposer: proposer.clone(), liveness, stopped: 0 }),
         Box::new(AccountQuotas::new(proposer.clone())),
         Box::new(Stripes::new(census.clone(), views.clone(), settings)),
         Box::new(LostNodes { census: census.clone(), views, settings: Arc::clone(settings) }),

@@ -25,6 +25,7 @@ pub(crate) const GARBAGE_RECLAIMED_BYTES: &str = "esker_metadata_garbage_reclaim
 pub(crate) const GARBAGE_DEFERRED_BLOBS: &str = "esker_metadata_garbage_deferred_blobs_total";
 /// Placement groups whose move this node began, as the leader.
 pub(crate) const MOVES_BEGUN_TOTAL: &str = "esker_cluster_moves_begun_total";
+pub(crate) const GROUPS_WITHOUT_QUORUM: &str = "esker_cluster_groups_without_quorum";
 /// Nodes that this node declared lost, as the leader.
 pub(crate) const NODES_LOST_TOTAL: &str = "esker_cluster_nodes_lost_total";
 
@@ -141,6 +142,10 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::gauge(SNAPSHOT_SCHEDULES, "Schedules of snapshots; 0 except on the leader").by(BY_SCHEDULE_STATE),
     Metric::counter(MOVES_BEGUN_TOTAL, "Moves of placement groups that this node started as the leader"),
+    Metric::gauge(
+        GROUPS_WITHOUT_QUORUM,
+        "Further Raft groups with too few voters up; 0 except on the leader",
+    ),
     Metric::counter(NODES_LOST_TOTAL, "Nodes that this node declared lost as the leader"),
     Metric::gauge(
         STRIPES_DAMAGED,

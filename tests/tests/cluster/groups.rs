@@ -4,7 +4,7 @@ use super::objects::{assert_all_there, fill};
 use aws_sdk_s3::types::{ChecksumAlgorithm, CompletedMultipartUpload, CompletedPart, ObjectAttributes};
 use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Node, Options, PATIENCE};
-use e2e::http::send;
+use e2e::http::{metrics, send};
 use e2e::program::{esker_aws, run};
 use e2e::request::Request;
 use e2e::server::{esker, scratch_dir};
@@ -131,6 +131,16 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
         if told.contains(&stopped.name) && !told.contains(&serving.name) { Ok(()) } else { Err(told) }
     });
     cluster.await_ready();
+    eventually("the gauge shows the group before any request for it", PATIENCE, || {
+        let all: String = (0..5)
+            .filter(|index| !victims.contains(index))
+            .map(|index| metrics(cluster.node(index)))
+            .collect();
+        let mut values =
+            all.lines().filter_map(|line| line.strip_prefix("esker_cluster_groups_without_quorum "));
+        values.find(|value| *value != "0").map(drop).ok_or_else(String::new)
+    })
+    .expect("it rises");
     let put = |bucket: &Bucket| {
         send(cluster.node(asked), Request::new("PUT", &format!("/{}/new", bucket.name)).body("x")).status
     };
@@ -168,6 +178,51 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
         let bucket = Bucket { client: sdk::patient_client(copy.node(0)), name };
         assert_eq!(bucket.get(key).await.as_deref(), Some(body.as_bytes()));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_node_with_shards_is_replaced_beside_a_stopped_group_but_no_second_one() {
+    let mut cluster =
+        Cluster::stopped(Options::nodes(2).args(&["--voters", "1", "--replicas", "3"])).expect("addresses");
+    for index in 0..2 {
+        cluster.node_mut(index).set_env("ESKER_ROLES", "metadata,gateway");
+        cluster.node_mut(index).start();
+    }
+    let seed = cluster.node(0).cluster_address();
+    for _ in 2..6 {
+        cluster.add_with(&["--join", &seed, "--roles", "storage,gateway"]);
+    }
+    cluster.await_healthy();
+    cluster.admin_signed(0, &["cluster", "set", "--erasure", "2+2"]).success();
+    cluster.set_groups(2);
+    let asked = cluster.leader(0).expect("group 0 has a leader");
+    let groups = cluster.await_groups(0, "the groups are listed", |_| true);
+    let stopped =
+        groups.iter().find(|group| !cluster.voters_of(group).contains(&asked)).expect("they are spread");
+    let (bucket, body) =
+        (bucket_in(&cluster, stopped["group"].as_u64().expect("its id")).await, vec![7; 1 << 20]);
+    bucket.put("key", &body).await;
+    cluster.admin_signed(0, &["erasure", "run"]).success();
+
+    [1 - asked, 5].into_iter().for_each(|index| cluster.node_mut(index).kill9());
+    let replace = |cluster: &Cluster, index: usize, refusal: Option<&str>| {
+        let told = eventually("the node is judged", 2 * PATIENCE, || {
+            let told = cluster.admin(asked, &["node", "replace", &cluster.node(index).cluster_address()]);
+            if refusal.map_or(told.code == Some(0), |why| told.stderr.contains(why)) {
+                Ok(())
+            } else {
+                Err(told.stderr)
+            }
+        });
+        told.unwrap_or_else(|why| panic!("{why}"));
+    };
+    replace(&cluster, 5, None);
+    cluster.node_mut(4).kill9();
+    replace(&cluster, 1 - asked, Some("bring its voters back"));
+    replace(&cluster, 4, Some("Coded objects may be lost"));
+    [1 - asked, 4].into_iter().for_each(|index| cluster.node_mut(index).start());
+    cluster.await_served(&bucket.name).await;
+    assert!(bucket.get("key").await.as_deref() == Some(&body[..]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,13 +5,14 @@ mod plan;
 mod tests;
 
 use crate::job::{LeaderJob, Pause};
+use crate::telemetry::GROUPS_WITHOUT_QUORUM;
 use async_trait::async_trait;
 use esker_cluster::background::Liveness;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::query::Groups;
 use esker_rpc::Proposer;
 use esker_rpc::transport::NodeAddress;
-use esker_types::{GroupId, NodeRole, NodeState};
+use esker_types::{GroupId, NodeId, NodeRole, NodeState};
 use plan::{Candidate, Planner};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,6 +25,21 @@ const INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct GroupUpkeep {
     pub(crate) proposer: Proposer,
     pub(crate) liveness: Arc<Liveness>,
+    /// This job's share of the gauge, which the jobs of all disks of a process have in common.
+    pub(crate) stopped: usize,
+}
+
+impl GroupUpkeep {
+    fn show(&mut self, stopped: usize) {
+        metrics::gauge!(GROUPS_WITHOUT_QUORUM).increment(stopped as f64 - self.stopped as f64);
+        self.stopped = stopped;
+    }
+}
+
+impl Drop for GroupUpkeep {
+    fn drop(&mut self) {
+        self.show(0);
+    }
 }
 
 /// Most commands of one round.
@@ -43,7 +59,19 @@ impl LeaderJob for GroupUpkeep {
         Pause::TopologyChange { at_most: INTERVAL }
     }
 
+    fn stand_by(&mut self) {
+        self.show(0);
+    }
+
     async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
+        let is_up = |node: &&NodeId| {
+            view.present(**node).is_some() && self.liveness.of(**node).is_none_or(|it| !it.is_down())
+        };
+        let open = view.raft_groups().further.iter().filter(|(_, entry)| entry.is_open());
+        let stopped = open
+            .filter(|(_, entry)| 2 * entry.voters.iter().filter(is_up).count() <= entry.voters.len())
+            .count();
+        self.show(stopped);
         if *view.raft_groups() == Groups::default() {
             return Ok(());
         }
