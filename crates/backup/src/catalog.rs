@@ -31,11 +31,16 @@ pub enum Origin {
     },
 }
 
-/// How much of its origin a backup has.
+/// How much of its origin a backup has. Of two with the same origin, the greater has more.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
     /// These further groups did not answer. Each is taken from an earlier backup, or else missing.
     Partial(Vec<GroupId>),
+    /// Its rows are from a corrupt index, whose repair had losses.
+    Repaired {
+        /// How many of the repository's shards the repair knew of.
+        shards: u64,
+    },
     /// Everything.
     Whole,
 }
@@ -89,7 +94,12 @@ impl Catalog {
                 self.further.entry(group).or_insert(part);
             }
         }
-        self.skipped().iter().all(|group| self.further.contains_key(group))
+        !self.lacks_groups()
+    }
+
+    /// Whether it has nothing of a skipped group.
+    pub fn lacks_groups(&self) -> bool {
+        self.skipped().iter().any(|group| !self.further.contains_key(group))
     }
 
     /// All groups, group 0 first.
@@ -117,13 +127,13 @@ impl Catalog {
 
     /// Takes from another salvage of the same cluster each group of which that has the later log.
     pub(crate) fn merge(&mut self, mut other: Catalog) {
-        let rank = |part: &Catalog| (part.origin, part.time);
+        let rank = |part: &Catalog| (part.origin, part.extent.clone(), part.time);
         for (group, part) in std::mem::take(&mut other.further) {
             if self.further.get(&group).is_none_or(|known| rank(known) < rank(&part)) {
                 self.further.insert(group, part);
             }
         }
-        if other.origin > self.origin {
+        if (other.origin, &other.extent) > (self.origin, &self.extent) {
             *self = Catalog { further: std::mem::take(&mut self.further), ..other };
         }
     }
@@ -169,17 +179,18 @@ impl Catalog {
         }
         match &self.extent {
             Extent::Partial(groups) => _ = w.u8(0).list(groups, |w, group| _ = w.u16(group.0)),
+            Extent::Repaired { shards } => _ = w.u8(1).u64(*shards),
             Extent::Whole => {}
         }
         w.finish()
     }
 
     pub(crate) fn decode(content: Bytes) -> Result<Catalog, Malformed> {
-        Catalog::decode_up_to(content, VERSION)
+        Catalog::decode_part(content, GroupId::DIRECTORY)
     }
 
-    fn decode_up_to(content: Bytes, newest: u8) -> Result<Catalog, Malformed> {
-        let (mut r, version) = Reader::versioned(content, "catalog", newest)?;
+    fn decode_part(content: Bytes, own: GroupId) -> Result<Catalog, Malformed> {
+        let (mut r, version) = Reader::versioned(content, "catalog", VERSION)?;
         let catalog = Catalog {
             cluster: ClusterId::from_bytes(r.array()?),
             origin: match r.u8()? {
@@ -198,13 +209,19 @@ impl Catalog {
             further: match version {
                 1 => BTreeMap::new(),
                 _ => r
-                    .list(|r| Ok((GroupId(r.u16()?), Catalog::decode_up_to(r.bytes()?, 1)?)))?
+                    .list(|r| match GroupId(r.u16()?) {
+                        group if own == GroupId::DIRECTORY && group != own => {
+                            Ok((group, Catalog::decode_part(r.bytes()?, group)?))
+                        }
+                        _ => Err(r.malformed()),
+                    })?
                     .into_iter()
                     .collect(),
             },
             extent: match (version > 2).then(|| r.u8()).transpose()? {
                 None => Extent::Whole,
                 Some(0) => Extent::Partial(r.list(|r| r.u16().map(GroupId))?),
+                Some(1) => Extent::Repaired { shards: r.u64()? },
                 Some(_) => return Err(r.malformed()),
             },
         };

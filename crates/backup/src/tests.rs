@@ -156,3 +156,28 @@ fn a_regular_backup_stands_in_for_groups_whose_salvaged_replicas_are_missing_old
     best.fill_from(with(regular.clone(), (1..=4).map(|group| (group, regular.clone())).collect()));
     assert!(best.groups().map(|(_, part)| part.time.0).eq([8, 8, 5, 5, 5]));
 }
+
+#[tokio::test]
+async fn of_equal_logs_a_sound_index_wins_and_then_the_repair_that_saw_more_shards() {
+    let repository = repository(&SimDisk::new());
+    for (time, extent) in
+        [(3, Extent::Repaired { shards: 1 }), (2, Extent::Repaired { shards: 2 }), (1, Extent::Whole)]
+    {
+        let part = Catalog { extent, ..catalog(time, Origin::Salvaged { term: 1, index: 1 }) };
+        let better = Catalog { further: [(GroupId(1), part.clone())].into(), ..part };
+        commit(&repository, &better).await;
+        assert_eq!(repository.newest().await.unwrap(), better);
+    }
+}
+
+#[test]
+fn a_partial_backup_lacks_its_skipped_groups_until_an_earlier_one_has_them() {
+    let with = |group| Catalog {
+        further: [(GroupId(group), catalog(1, Origin::Live))].into(),
+        ..catalog(1, Origin::Live)
+    };
+    let mut partial = Catalog { extent: Extent::Partial(vec![GroupId(2)]), ..catalog(2, Origin::Live) };
+    assert!(!partial.carry_over(with(1)) && partial.lacks_groups());
+    assert!(partial.carry_over(with(2)) && partial.further.len() == 1);
+    assert_eq!(Catalog::decode(partial.encode().into()), Ok(partial));
+}

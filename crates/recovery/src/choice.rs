@@ -2,7 +2,7 @@
 
 use super::BackupError;
 use super::lineage::{Lineage, survey};
-use esker_backup::{Catalog, Origin, Repository};
+use esker_backup::{Catalog, Extent, Origin, Repository};
 use esker_cli::format::counted;
 use esker_cli::terminal;
 use std::collections::BTreeMap;
@@ -35,6 +35,22 @@ pub(super) async fn choose(
         terminal::note(&format!("esker: warning: an unreadable backup was not considered: {error}"));
     }
     Ok(chosen)
+}
+
+/// A repair can give a name only to the coded data that the repository had by then.
+pub(super) async fn warn_of_early_repair(
+    repository: &Repository,
+    chosen: &Catalog,
+) -> Result<(), BackupError> {
+    if let Some(Extent::Repaired { shards }) = chosen.groups().map(|(_, part)| &part.extent).min()
+        && *shards < repository.count_shards().await?
+    {
+        terminal::note(
+            "esker: warning: a corrupt index was repaired before all shards were saved, so it may not name all coded data. \
+             Run `esker salvage` again on each node that reported losses",
+        );
+    }
+    Ok(())
 }
 
 /// A salvage whose groups come from several nodes has a name in reports, but no file.

@@ -11,7 +11,8 @@ use super::{BackupError, NodeSettings, lease};
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::{
-    BlobSource, Check, Copied, Error, IndexWriter, Lease, Origin, Purpose, Repository, Shard, TRANSFERS,
+    BlobSource, Check, Copied, Error, Extent, IndexWriter, Lease, Origin, Purpose, Repository, Shard,
+    TRANSFERS,
 };
 use esker_cli::FormatArgs;
 use esker_cli::format::bytes;
@@ -42,6 +43,7 @@ Example:
 
 #[derive(Args)]
 #[command(after_help = HELP)]
+#[group(skip)]
 #[expect(missing_docs, reason = "clap would show them as the command's help")]
 pub struct Salvage {
     #[command(flatten)]
@@ -77,19 +79,23 @@ impl Salvage {
         };
         let (mut saved, format) = (Salvaged::default(), self.output.format());
         let Some(Opened { engine, wal, storage, .. }) = opened else {
-            let rebuilt = Rebuilt::make(&settings, &world, &dir, BTreeMap::new()).await?;
+            let (mut shards, ends) = (repository.count_shards().await?, repository.coded_ends().await?);
+            let rebuilt = Rebuilt::make(&settings, &world, &dir, BTreeMap::new(), ends).await?;
             // Only now: the rebuild blocks the thread that would renew the lease.
             lease::hold(&repository, Purpose::Backup, async |lease| {
                 lease.mark_salvage(cluster).await?;
                 if let Some(storage) = &rebuilt.storage {
-                    saved.data = Some(copy_blobs(&**storage, &repository).await?);
+                    let (copied, own) = copy_blobs(&**storage, &repository).await?;
+                    (saved.data, shards) = (Some(copied), shards + own);
                 }
                 let read = |group| {
                     Ok((rebuilt.last[&group], esker_metadata::export_rows(rebuilt.seeds[&group].rows()?)))
                 };
-                saved.recovery = Some(rebuilt.report());
-                saved.backup =
-                    Some(copy_index(rebuilt.seeds.keys().copied().collect(), read, cluster, lease).await?);
+                let has_losses = saved.recovery.insert(rebuilt.report()).has_losses;
+                let extent = if has_losses { Extent::Repaired { shards } } else { Extent::Whole };
+                saved.backup = Some(
+                    copy_index(rebuilt.seeds.keys().copied().collect(), read, extent, cluster, lease).await?,
+                );
                 Ok::<_, BackupError>(())
             })
             .await?;
@@ -99,14 +105,14 @@ impl Salvage {
         lease::hold(&repository, Purpose::Backup, async |lease| {
             lease.mark_salvage(cluster).await?;
             if let Some(storage) = storage {
-                saved.data = Some(copy_blobs(&*storage, &repository).await?);
+                saved.data = Some(copy_blobs(&*storage, &repository).await?.0);
                 storage.close().await?;
             }
             if let Some((engine, wal)) = engine.zip(wal) {
                 let groups = wal.groups().into_iter().map(GroupId).chain([GroupId::DIRECTORY]).collect();
                 let wal = Arc::new(wal);
                 let read = |group| esker_metadata::salvage(engine.clone(), wal.clone(), group);
-                saved.backup = Some(copy_index(groups, read, cluster, lease).await?);
+                saved.backup = Some(copy_index(groups, read, Extent::Whole, cluster, lease).await?);
             }
             Ok(saved.report().output(format))
         })
@@ -144,6 +150,7 @@ impl Salvaged {
 async fn copy_index(
     groups: BTreeSet<GroupId>,
     read: impl Fn(GroupId) -> io::Result<((u64, u64), RowBatches)>,
+    extent: Extent,
     cluster: ClusterId,
     lease: &Lease<'_>,
 ) -> Result<Report, BackupError> {
@@ -155,14 +162,16 @@ async fn copy_index(
             writer.add(group, rows).await?;
         }
     }
-    let (catalog, _) = writer.finish(cluster, |group| origins[&group]).await?;
+    let (mut catalog, _) = writer.finish(cluster, |group| origins[&group]).await?;
+    catalog.further.values_mut().for_each(|part| part.extent.clone_from(&extent));
+    catalog.extent = extent;
     lease.commit(&catalog).await?;
     Ok(Report::new(&catalog))
 }
 
-/// Copies all blobs and shards, in use or not: the index that is restored may be another node's.
-async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Copied, BackupError> {
-    let (mut copied, mut after) = (Copied::default(), None);
+/// Copies all blobs and shards, in use or not: the index that is restored may be another node's. Also counts the new shards.
+async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<(Copied, u64), BackupError> {
+    let (mut copied, mut new_shards, mut after) = (Copied::default(), 0, None);
     loop {
         let page = storage.list(None, after, BLOBS_PER_PAGE).await?;
         let (shards, blobs): (Vec<_>, Vec<_>) = page
@@ -177,6 +186,7 @@ async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Co
         while let Some(shard) = copies.try_next().await? {
             copied.bytes += shard.bytes;
             copied.new_bytes += shard.new_bytes;
+            new_shards += u64::from(shard.new_bytes > 0);
         }
         after = page.next;
         if after.is_none() {
@@ -185,7 +195,7 @@ async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Co
                 let why = format!("set a blob aside as {file}: it is not what its shards were coded from");
                 esker_cli::terminal::failure(&BackupError::Refused(why));
             }
-            return Ok(copied);
+            return Ok((copied, new_shards));
         }
     }
 }

@@ -23,9 +23,8 @@ impl Repository {
     /// a restore join the shards, and a backup copy the blob again.
     pub async fn set_aside_wrong_blobs(&self) -> Result<Vec<String>, Error> {
         let mut kept = Vec::new();
-        for folder in (0..=u8::MAX).map(file::blob_folder) {
-            let names = self.store.list(&folder).await?;
-            let names: Vec<_> = names.into_iter().map(|name| format!("{folder}/{name}")).collect();
+        for folder in 0..=u8::MAX {
+            let names = self.blob_files(folder).await?;
             let verdicts = stream::iter(shards_beside_blobs(&names))
                 .map(|(blob, shards)| async move { self.compare(blob, &shards).await.map(|it| (blob, it)) });
             let mut verdicts = verdicts.buffer_unordered(TRANSFERS);

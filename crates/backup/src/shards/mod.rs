@@ -3,6 +3,7 @@
 //! Only their trailers identify them. The salvaged index may be older than the stripes, and a backup has no stripe rows anyway.
 
 mod compare;
+mod survey;
 #[cfg(test)]
 mod tests;
 
@@ -117,10 +118,8 @@ impl BlobReader<'_> {
     async fn shard_names(&self, blob: BlobId) -> Result<Vec<String>, Error> {
         let (mut listed, folder) = (self.listed.lock().await, file::folder_of(blob.data));
         if listed.folder != Some(folder) {
-            let path = file::blob_folder(folder);
-            let names = self.repository.store.list(&path).await?;
-            let mut shards: Vec<_> =
-                names.iter().filter_map(|name| file::parse_shard_name(&format!("{path}/{name}"))).collect();
+            let names = self.repository.blob_files(folder).await?;
+            let mut shards: Vec<_> = names.iter().filter_map(|name| file::parse_shard_name(name)).collect();
             shards.sort_unstable();
             *listed = Listing { folder: Some(folder), shards };
         }

@@ -138,3 +138,17 @@ fn the_name_of_a_shard_is_golden() {
         assert_eq!(file::parse_shard_name(&other), None, "{other}");
     }
 }
+
+#[tokio::test]
+async fn coded_data_ends_with_the_last_shard_or_replica_of_any_survivor() {
+    let repository = repository(&SimDisk::new());
+    repository.write(&file::blob_name(blob(0)), &content(0)).await.unwrap();
+    assert_eq!(repository.coded_ends().await.unwrap(), []);
+    for chunk in [2, 10] {
+        save(&repository, &shards(chunk, 2, 1)[..1]).await;
+        assert_eq!(repository.coded_ends().await.unwrap(), [(blob(chunk), LENGTH)]);
+    }
+    repository.write(&file::blob_name(blob(11)), b"tail").await.unwrap();
+    assert_eq!(repository.coded_ends().await.unwrap(), [(blob(11), 4)]);
+    assert_eq!(repository.count_shards().await.unwrap(), 2);
+}

@@ -130,7 +130,7 @@ enum Note {
     Mirror,
     /// By data id: where the last of its known blobs ends. A first blob alone needs no such note.
     End,
-    /// By data id: a shard's trailer names it, and the stripe row is lost.
+    /// By data id: a shard's trailer names it, and stripe rows may be lost.
     Unstriped,
 }
 

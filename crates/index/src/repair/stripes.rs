@@ -52,9 +52,10 @@ impl Repair<'_> {
             && !self.has(&Note::Named.of(shard.data.as_bytes()))?)
     }
 
-    /// Notes the blob that a shard's trailer names, and that blob's length.
+    /// Notes a blob of coded data, and its length. The shard whose trailer says so may be another node's.
     pub fn note_trailer(&mut self, blob: BlobId, length: u64) -> Result<(), RowsError> {
-        if self.has(&keys::stripe(blob))? {
+        // Even if this blob has its row, the data's other blobs may have lost theirs.
+        if !self.may_lack_stripes() {
             return Ok(());
         }
         self.rows.put(Note::Unstriped.of(blob.data.as_bytes()), Vec::new());

@@ -46,6 +46,8 @@ pub struct Remains<'a> {
     pub blobs: &'a mut dyn Iterator<Item = io::Result<(BlobId, u64)>>,
     /// Reads the trailer of a shard of this length: its blob, and that blob's length. None if it is unreadable.
     pub trailer: &'a dyn Fn(BlobId, u64) -> Option<(BlobId, u64)>,
+    /// The last blobs of the coded data that other nodes had, of any group, with their lengths.
+    pub coded_ends: &'a [(BlobId, u64)],
     /// The commands that the new rows need before they serve, such as raising their format level.
     pub commands: &'a CommandsFor<'a>,
 }
@@ -112,7 +114,7 @@ pub fn recover(
     seed: &Seed,
     report: &mut dyn FnMut(Finding),
 ) -> io::Result<Recovery> {
-    let Remains { store, layout, wal, blobs, trailer, commands } = remains;
+    let Remains { store, layout, wal, blobs, trailer, coded_ends, commands } = remains;
     let group = seed.group();
     let log = wal.map(|wal| wal.state(group.0));
     let purged = log.as_ref().and_then(|log| log.purged.clone()).map(|(_, id)| LogId::decode(id));
@@ -180,6 +182,11 @@ pub fn recover(
         if count % BLOBS_PER_FLUSH == 0 {
             repair.rows().flush().map_err(io::Error::other)?;
         }
+    }
+    for ends in coded_ends.chunks(BLOBS_PER_FLUSH) {
+        let mut own = ends.iter().filter(|(blob, _)| blob.data.group() == group);
+        own.try_for_each(|(blob, length)| repair.note_trailer(*blob, *length)).map_err(io::Error::other)?;
+        repair.rows().flush().map_err(io::Error::other)?;
     }
     if recovery.failed_entries > 0 {
         repair.note_lost_changes();

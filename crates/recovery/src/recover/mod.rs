@@ -35,6 +35,7 @@ const IN_CLUSTER: &str = "this node is part of a cluster. If other nodes vote, s
 
 #[derive(Args)]
 #[command(after_help = HELP)]
+#[group(skip)]
 #[expect(missing_docs, reason = "clap would show them as the command's help")]
 pub struct Recover {
     /// Replaces the index although the report lists losses
@@ -74,7 +75,8 @@ impl Recover {
             return Err(BackupError::Refused(IN_CLUSTER.to_owned()));
         }
         let mut rebuilt =
-            Rebuilt::make(&settings, &world, &dir, self.name_bucket.iter().cloned().collect()).await?;
+            Rebuilt::make(&settings, &world, &dir, self.name_bucket.iter().cloned().collect(), Vec::new())
+                .await?;
         rebuilt.join_alone(dir.node())?;
         let report = rebuilt.report();
         let unused = self.name_bucket.iter().find(|(id, name)| !rebuilt.has_named(*id, name));

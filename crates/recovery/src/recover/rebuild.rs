@@ -47,12 +47,13 @@ pub(crate) struct Rebuilt {
 }
 
 impl Rebuilt {
-    /// `names` are for buckets that have lost theirs.
+    /// `names` are for buckets that have lost theirs. `coded_ends` are those of [`Remains`].
     pub(crate) async fn make(
         settings: &Settings,
         world: &World,
         dir: &Arc<DataDir>,
         names: BTreeMap<BucketId, BucketName>,
+        coded_ends: Vec<(BlobId, u64)>,
     ) -> Result<Rebuilt, BackupError> {
         if settings.engine != EngineKind::Fjall || esker_kv::made_by(&dir.kv())? == Some(EngineKind::Sled) {
             return Err(BackupError::Refused(
@@ -69,7 +70,7 @@ impl Rebuilt {
         let (settings, world, dir, runtime) =
             (settings.clone(), world.clone(), dir.clone(), Handle::current());
         let build = move || {
-            let built = Rebuilt::build(&settings, &world, &dir, names, folder.clone(), &runtime);
+            let built = Rebuilt::build(&settings, &world, &dir, names, &coded_ends, folder.clone(), &runtime);
             // It may have failed because the disk is full. The error that says so matters more than this one.
             built.inspect_err(|_| drop(world.disk.remove_dir_all(&folder)))
         };
@@ -81,6 +82,7 @@ impl Rebuilt {
         world: &World,
         dir: &Arc<DataDir>,
         names: BTreeMap<BucketId, BucketName>,
+        coded_ends: &[(BlobId, u64)],
         folder: PathBuf,
         runtime: &Handle,
     ) -> Result<Rebuilt, BackupError> {
@@ -119,6 +121,7 @@ impl Rebuilt {
                 wal: wal.as_ref(),
                 blobs: &mut blobs,
                 trailer: &trailer,
+                coded_ends,
                 commands: &commands,
             };
             rules.group = group;

@@ -15,7 +15,7 @@ const CHECK: &str = "Check the locks, policies and access keys that you changed 
 #[derive(Serialize)]
 pub(crate) struct RecoveryReport {
     findings: Vec<Line>,
-    pub(super) has_losses: bool,
+    pub(crate) has_losses: bool,
     last_change: String,
 }
 
