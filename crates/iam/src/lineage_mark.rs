@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 const TOKENS_MAX: usize = 1000;
 /// How many nodes' data directories it remembers.
 const DIRECTORIES_MAX: usize = 64;
+/// How long a possible clone waits for a backup by its original: longer than a weekly schedule.
+const PROBATION_MILLIS: u64 = 8 * 24 * 3600 * 1000;
 
 /// A random number that a store draws before its first backup. Needs format level 5.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +27,21 @@ pub struct LineageMark {
     /// The cluster and the count of the mark that a restore brought. Needs format level 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     parent: Option<(String, u64)>,
+    /// Needs format level 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    mounts: Option<Mounts>,
+}
+
+/// Where a store has run. A block-level clone has all bytes of its original, but another boot or device, like a rebooted store.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Mounts {
+    /// Those of the latest backups, newest first.
+    known: Vec<String>,
+    /// The count and time of the first backup from each mount that is still on probation, oldest first.
+    recent: Vec<(u64, u64)>,
+    /// Backups below this count have just waited out a probation. Otherwise a store that reboots often would never prune.
+    cleared: u64,
 }
 
 /// The backups that a store has begun. A copy of the store shares the trail up to the moment of the copy.
@@ -55,6 +72,7 @@ impl LineageMark {
             nonce: format!("{entropy:016x}"),
             trail: None,
             parent: None,
+            mounts: None,
         }
     }
 
@@ -71,6 +89,7 @@ impl LineageMark {
         if let Some((NodeId(node), Timestamp(created))) = directory {
             if trail.directories.iter().any(|known| known.0 == node && known.1 != created) {
                 (self.nonce, trail) = (format!("{entropy:016x}"), Trail::default());
+                self.mounts = None;
             }
             trail.directories.retain(|known| known.0 != node);
             trail.directories.insert(0, (node, created));
@@ -80,6 +99,34 @@ impl LineageMark {
         trail.tokens.insert(0, u32::try_from(entropy & u64::from(u32::MAX)).unwrap_or_default());
         trail.tokens.truncate(TOKENS_MAX);
         LineageMark { trail: Some(trail), ..self }
+    }
+
+    /// Notes the boot and device of the node that has just [advanced](Self::advance) it.
+    #[must_use]
+    pub fn mounted(mut self, now: Timestamp, mount: &str) -> LineageMark {
+        let count = self.count();
+        let Mounts { known, recent, cleared } = self.mounts.get_or_insert_default();
+        if !known.is_empty() && known.iter().all(|other| other != mount) {
+            recent.truncate(DIRECTORIES_MAX - 1);
+            recent.push((count, now.0));
+        }
+        known.retain(|other| other != mount);
+        known.insert(0, mount.to_owned());
+        known.truncate(DIRECTORIES_MAX);
+        while recent.first().is_some_and(|(_, since)| Timestamp(*since).plus_millis(PROBATION_MILLIS) <= now)
+        {
+            *cleared = recent.remove(0).0;
+        }
+        if recent.is_empty() {
+            *cleared = 0;
+        }
+        self
+    }
+
+    /// Whether a backup of its history may also be that of an original which has yet to back up again.
+    pub fn may_share(&self, earlier: Option<&LineageMark>) -> bool {
+        let shared = self.mounts.as_ref().and_then(|mounts| Some(mounts.cleared..mounts.recent.last()?.0));
+        shared.is_some_and(|counts| counts.contains(&earlier.map_or(0, LineageMark::count)))
     }
 
     /// Notes the value of the row that it replaces, if another cluster wrote that.

@@ -5,7 +5,7 @@ use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::background::report_unreadable;
 use esker_cluster::{ClusterView, LossCheck, Undecided, ViewHandle};
-use esker_env::spawn_blocking;
+use esker_env::{Disk as _, OpenMode, OsDisk, spawn_blocking};
 use esker_erasure::Digest;
 use esker_iam::LineageMark;
 use esker_index::backup::Inventory;
@@ -26,6 +26,7 @@ use futures::future::join_all;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -48,6 +49,17 @@ pub(crate) struct BackupService {
     pub(crate) suspects: Suspects,
     /// The [`creation_time`] of the data directory.
     pub(crate) directory_created: Option<Timestamp>,
+    /// Its [`mount`].
+    pub(crate) directory_mount: String,
+}
+
+/// The kernel's boot id and a directory's device, as far as they are known. A clone of a disk differs in one of them.
+pub(crate) fn mount(directory: &Path) -> String {
+    let (Ok(metadata), mut boot) = (directory.metadata(), [b'0'; 8]) else { return String::new() };
+    if let Ok(file) = OsDisk.open(Path::new("/proc/sys/kernel/random/boot_id"), OpenMode::Read) {
+        let _ = file.read_exact_at(&mut boot, 0);
+    }
+    format!("{}-{:x}", String::from_utf8_lossy(&boot), metadata.dev())
 }
 
 /// When a directory was created, if its file system records that. Renaming and remounting keep this time; copying does not.
@@ -133,6 +145,7 @@ impl BackupService {
             let directory = self.directory_created.map(|created| (self.network.identity().node, created));
             mark = mark.replacing(row.map(|(_, value)| &value[..]));
             mark = mark.advance(self.proposer.now(), directory, self.proposer.entropy());
+            mark = mark.mounted(self.proposer.now(), &self.directory_mount);
         }
         if stored.as_ref() != Some(&mark) {
             let changes = vec![mark.row()];
@@ -371,5 +384,12 @@ mod tests {
             let bytes = checked(&Spare(spare), blob, read.into(), Some(row.clone())).await;
             assert_eq!(unless_lost(bytes), Ok(saved.map(Bytes::from)));
         }
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_mount_names_the_boot_and_the_device() {
+        let [root, other] = ["/", "/proc"].map(|path| mount(Path::new(path)));
+        assert!(root != other && root[..8] == other[..8] && !root.starts_with("00000000"), "{root} {other}");
     }
 }

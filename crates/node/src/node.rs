@@ -241,6 +241,7 @@ impl Node {
                     rows: blobs.stripe_rows().clone(),
                 },
                 suspects: crate::backup_suspects::Suspects::default(),
+                directory_mount: crate::backup_service::mount(&settings.data_dirs.system),
                 directory_created: crate::backup_service::creation_time(&settings.data_dirs.system),
             }),
             proposals,

@@ -70,7 +70,10 @@ impl Lineage {
     pub(super) fn exclusive<'a>(&'a self, all: &'a [Lineage]) -> BTreeSet<&'a str> {
         let regular = || all.iter().filter(|it| it.cluster == self.cluster && it.origin == Origin::Live);
         let own = history(vec![self], all);
-        let shared = history(regular().filter(|it| !own.contains(&*it.name)).collect(), all);
+        let mut shared = history(regular().filter(|it| !own.contains(&*it.name)).collect(), all);
+        let may_share =
+            |it: &&Lineage| self.mark.as_ref().is_some_and(|mark| mark.may_share(it.mark.as_ref()));
+        shared.extend(regular().filter(may_share).map(|it| &*it.name));
         (&own - &shared).into_iter().chain([&*self.name]).collect()
     }
 
@@ -213,5 +216,23 @@ mod tests {
         let Lineage { mark, cluster, .. } = next(&next(&first(0x11), 2, 7), 3, 7);
         assert_eq!(LineageMark::read(golden.as_bytes(), cluster), mark);
         assert_eq!(mark.unwrap().row().1.unwrap(), golden);
+    }
+
+    #[test]
+    fn a_store_on_a_new_mount_gives_its_original_eight_days_to_back_up() {
+        let prunable = |backups: &[(u64, &str)]| {
+            let mut all = vec![first(1)];
+            for (day, mount) in backups {
+                let last = next(all.last().unwrap(), day * 86_400_000_000, 0);
+                let mark = last.mark.clone().map(|mark| mark.mounted(last.time, mount));
+                all.push(Lineage { name: day.to_string(), mark, ..last });
+            }
+            verdict(&Vec::from_iter(&all))
+        };
+        assert_eq!(prunable(&[(10, "a"), (11, "a")]), "0 10 11 | ");
+        assert_eq!(prunable(&[(10, "a"), (11, "b"), (18, "b")]), "11 18 | ");
+        assert_eq!(prunable(&[(10, "a"), (11, "b"), (19, "b")]), "0 10 11 19 | ");
+        assert_eq!(prunable(&[(10, "a"), (11, "b"), (19, "b"), (20, "c")]), "20 | ");
+        assert_eq!(prunable(&[(10, "a"), (20, "b"), (30, "c")]), "0 10 30 | ", "it always reboots");
     }
 }
