@@ -39,6 +39,7 @@ impl Background {
     /// Records again which of several journals are needed, if flushes and merges have outdated that since the last sync.
     pub(super) fn renew_needs(&self) -> Result<(), KvError> {
         let is_outdated = self.db.journal_count() > 1
+            && self.commits.check("sync").is_ok()
             && SyncedCommits::load(&self.path).is_ok_and(|stored| stored.needs != self.synced.so_far().needs);
         if is_outdated { sync(&self.db, &self.synced).inspect_err(|_| self.commits.fail()) } else { Ok(()) }
     }

@@ -73,12 +73,15 @@ fn run(store: &Background, growing: &Receiver<fjall::Keyspace>) -> Result<(), Kv
     loop {
         match growing.recv_timeout(if unsettled.is_empty() { upkeep.due_in() } else { Duration::ZERO }) {
             Ok(space) => drop(unsettled.insert(space.id(), space)),
-            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+            Err(RecvTimeoutError::Disconnected) => return store.renew_needs(),
             Err(RecvTimeoutError::Timeout) => {
                 let mut has_merged = false;
                 for (id, space) in std::mem::take(&mut unsettled) {
                     let is_growing = space.tree.sealed_memtable_count() > 0;
                     let merged = merge(store, &space)?;
+                    if merged {
+                        store.renew_needs()?;
+                    }
                     has_merged |= merged;
                     if is_growing || merged {
                         unsettled.insert(id, space);
@@ -86,6 +89,7 @@ fn run(store: &Background, growing: &Receiver<fjall::Keyspace>) -> Result<(), Kv
                 }
                 if upkeep.due_in().is_zero() {
                     upkeep.step(store)?;
+                    store.renew_needs()?;
                     // It may have added tables, or made room for a merge that was put off.
                     unsettled.extend(store.spaces().into_iter().map(|space| (space.id(), space)));
                 } else if !has_merged && !unsettled.is_empty() {

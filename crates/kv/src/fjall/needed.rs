@@ -156,4 +156,27 @@ mod tests {
             open(dir.path()).unwrap();
         }
     }
+
+    #[test]
+    fn a_journal_is_missed_although_its_keyspace_was_merged_after_the_last_sync() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = open(dir.path()).unwrap();
+        let [quiet, busy] = ["quiet", "busy"].map(|name| engine.open_keyspace(name).unwrap());
+        let put = |space: &crate::Keyspace| {
+            let mut batch = Batch::new();
+            batch.put(space, "key", vec![7; 200_000]);
+            engine.commit(batch, Durability::Synced).unwrap();
+        };
+        put(&quiet);
+        engine.compact(&quiet).unwrap();
+        put(&quiet);
+        while numbers(dir.path()).unwrap().len() < 2 {
+            put(&busy);
+        }
+        engine.compact(&busy).unwrap();
+        engine.spaces()[&quiet.id()].tree.major_compact(u64::MAX, 0).unwrap();
+        drop(engine);
+        files::remove(&path_of(dir.path(), 0)).unwrap();
+        assert!(matches!(open(dir.path()), Err(KvError::LostCommits { .. })));
+    }
 }

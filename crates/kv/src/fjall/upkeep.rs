@@ -68,7 +68,6 @@ impl Upkeep {
             self.is_idle =
                 self.commits.replace(commits).is_some_and(|before| commits - before <= IDLE_COMMITS_MAX);
             store.delete_replaced_tables()?;
-            store.renew_needs()?;
             telemetry::waiting_journals(&store.path, store.db.journal_count().saturating_sub(1));
         }
         let spaces: Vec<_> = store.callers_spaces().collect();
