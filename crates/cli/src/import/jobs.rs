@@ -65,7 +65,7 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     {
         terminal::note(&format!("esker: note: {}", hidden_keys::NOTE));
     }
-    if plan.asks {
+    if plan.asks && !buckets.is_empty() {
         let names = buckets.join(", ");
         terminal::confirm_irreversible(&format!(
             "These buckets will take writes, and never follow the source again: {names}"

@@ -188,6 +188,17 @@ async fn damage_that_nobody_has_met_keeps_the_bucket_filling() {
     assert_done(import(&world, "finish", &["skipReadBack"]).await);
 }
 
+// import 7
+#[tokio::test]
+async fn a_version_that_the_source_refuses_is_still_read_back() {
+    let world = world().await;
+    assert_done(import(&world, "copy", &[]).await);
+    world.source.contents().is_archived = true;
+    esker_rpc::BlobStore::delete(&*world.storage, &[world.storage.blobs()[0].0]).await.unwrap();
+    assert_paused(&import(&world, "finish", &["acceptLosses"]).await, "damaged or lost here");
+    assert_filling(&world).await;
+}
+
 // import 3, 5
 #[tokio::test]
 async fn a_removal_whose_commit_fails_is_in_the_audit_log() {

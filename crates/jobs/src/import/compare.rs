@@ -64,8 +64,33 @@ impl Pass<'_> {
         Ok(findings)
     }
 
-    /// Compares all properties of an object, and its bytes if that was asked for, no ETag vouches for them, or they may be lost.
+    /// Compares an object. If the source refuses that, which can be accepted as a loss, the copy is still read back.
     pub(super) async fn compare(
+        &self,
+        key: &ObjectKey,
+        version: &SourceVersion,
+        local: &LocalVersion,
+    ) -> Result<Vec<Finding>, Fault> {
+        let compared = self.compare_with_source(key, version, local).await;
+        if self.reads_back()
+            && version.size > 0
+            && matches!(&compared, Err(Fault::Source(error)) if !error.is_transient())
+        {
+            let _room = self.transfers.room(version.size).await;
+            let answer = self.cx.filler.version(key, &local.id, Detail::Manifest).await?;
+            let read = self.read_back(key, answer).await;
+            read.map_err(|fault| if matches!(fault, Fault::Item(_)) { damaged(key) } else { fault })?;
+        }
+        compared
+    }
+
+    /// Whether the source is about to be given up. Data may have decayed here since it was copied.
+    fn reads_back(&self) -> bool {
+        self.mode == Mode::Confirm && !self.cx.request.skip_read_back
+    }
+
+    /// Compares all properties of an object, and its bytes if that was asked for, no ETag vouches for them, or they may be lost.
+    async fn compare_with_source(
         &self,
         key: &ObjectKey,
         version: &SourceVersion,
@@ -80,8 +105,6 @@ impl Pass<'_> {
         let mut differing = differences(&description, object, answer.manifest.as_ref());
         let is_unchecked = self.mode == Mode::Confirm && !is_etag_md5(&object.etag, &description);
         let md5 = object.etag.parts().is_none().then(|| object.etag.md5());
-        // The source is about to be given up, and data may have decayed here since it was copied.
-        let reads_back = self.mode == Mode::Confirm && !self.cx.request.skip_read_back;
         let is_intact = if version.size == 0 {
             Ok(true)
         } else if self.cx.request.data
@@ -89,7 +112,7 @@ impl Pass<'_> {
             || self.has_recorded_loss(answer.manifest.as_ref()).await?
         {
             self.has_same_bytes(key, version, answer).await
-        } else if reads_back {
+        } else if self.reads_back() {
             let _room = self.transfers.room(version.size).await;
             self.read_back(key, answer).await.map(|read| md5.is_none_or(|md5| md5 == read.md5))
         } else {
@@ -97,7 +120,7 @@ impl Pass<'_> {
         };
         match is_intact {
             Ok(true) => {}
-            Ok(false) | Err(Fault::Item(_)) if reads_back => return Err(damaged(key)),
+            Ok(false) | Err(Fault::Item(_)) if self.reads_back() => return Err(damaged(key)),
             Ok(false) => differing.push("bytes"),
             Err(fault) => return Err(fault),
         }

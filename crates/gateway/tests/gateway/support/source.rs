@@ -5,8 +5,8 @@ use bytes::Bytes;
 use esker_client::Error;
 use esker_client::api::import::{ImportRequest, ImportStatus};
 use esker_client::source::{
-    Attachments, Configuration, DataStream, Description, KeyStream, KeyVersions, OpenUploads, Product,
-    SourceBucket, SourceEncryption, SourceError, SourceKey, SourceVersion,
+    Attachments, Configuration, DataStream, Description, KeyStream, KeyVersions, Obstacle, OpenUploads,
+    Product, SourceBucket, SourceEncryption, SourceError, SourceKey, SourceVersion,
 };
 use esker_jobs::{ImportSource, Sources};
 use esker_types::{ByteRange, Timestamp};
@@ -34,6 +34,7 @@ pub struct Contents {
     pub encryption: SourceEncryption,
     /// Whether reading an object fails with a transient error. Everything else still works.
     pub resets_reads: bool,
+    pub is_archived: bool,
     /// Whether the address is switched to the importing cluster when a pass ends.
     pub switches_after_pass: bool,
     pub is_switched: bool,
@@ -97,6 +98,9 @@ impl SourceBucket for FakeSource {
     }
 
     async fn describe(&self, _: &str, _: &SourceVersion) -> Result<Description, SourceError> {
+        if self.contents().is_archived {
+            return Err(SourceError::NotCopyable(Obstacle::Archived));
+        }
         Ok(Description { encryption: self.contents().encryption, ..Description::default() })
     }
 
