@@ -526,6 +526,7 @@ async fn follow(registrar: Arc<Registrar>, given: watch::Sender<Option<Dismissal
     let end = match registrar.register().await {
         Ok(()) => registrar.watch().await,
         Err(StartError::Gone(state)) => Dismissal::Up(state),
+        Err(StartError::GivenUp(node)) => Dismissal::GivenUp(node),
         Err(error) => Dismissal::Refusal(error.to_string()),
     };
     given.send_replace(Some(end));

@@ -12,9 +12,6 @@ use std::time::Duration;
 /// How long a command about nodes may take: an election, and some more.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Part of the refusal of a node that was given up, which reaches it as text.
-pub const GONE: &str = "was declared lost or removed, and can't come back";
-
 /// Proposes to the directory group.
 #[derive(Clone)]
 pub(crate) struct Proposals(pub(crate) Proposer);
@@ -105,7 +102,7 @@ impl Proposals {
         match self.propose(body).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(Refusal::NoSuchNode)) => Err(ControlError::NoSuchNode(node)),
-            Ok(Err(Refusal::NodeGone)) => Err(gone(node)),
+            Ok(Err(Refusal::NodeGone)) => Err(ControlError::Gone(node)),
             // A node with a wrong clock gives deadlines that are past, or too far ahead, until it hears of the leader's.
             Ok(Err(refusal @ (Refusal::Expired | Refusal::DeadlineTooLate))) => {
                 Err(ControlError::Unavailable(format!(
@@ -116,11 +113,6 @@ impl Proposals {
             Err(error) => Err(ControlError::Unavailable(error.to_string())),
         }
     }
-}
-
-/// What a node is told that comes back after it was given up.
-fn gone(node: NodeId) -> ControlError {
-    ControlError::Refused(format!("node {node} {GONE}: start with an empty data directory"))
 }
 
 /// What this node says of itself.

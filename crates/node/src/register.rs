@@ -138,6 +138,11 @@ impl Registrar {
             let Ok(control) = self.peers.control(&address) else { continue };
             match control.join(self.node, (self.info)(), FormatLevel::NEWEST).await {
                 Ok(()) => return Ok(Attempt::Registered),
+                Err(ControlError::Gone(node)) => return Err(StartError::GivenUp(node)),
+                // From an older release.
+                Err(ControlError::Refused(why)) if why == ControlError::Gone(self.node).to_string() => {
+                    return Err(StartError::GivenUp(self.node));
+                }
                 Err(ControlError::Refused(why)) => return Err(StartError::Refused(why)),
                 Err(error) => reasons.push(format!("{address}: {error}")),
             }
@@ -171,6 +176,7 @@ impl Registrar {
                         match self.register().await {
                             Ok(()) => {}
                             Err(StartError::Gone(state)) => return Dismissal::Up(state),
+                            Err(StartError::GivenUp(node)) => return Dismissal::GivenUp(node),
                             Err(error) => return Dismissal::Refusal(error.to_string()),
                         }
                     }
@@ -186,8 +192,8 @@ impl Registrar {
                 // The keeper has stopped, since the node stops.
                 Ok(Err(_)) => std::future::pending::<()>().await,
                 Err(_) => {
-                    if let Some(why) = self.refused_elsewhere().await {
-                        return Dismissal::Refusal(why);
+                    if let Some(dismissal) = self.refused_elsewhere().await {
+                        return dismissal;
                     }
                 }
             }
@@ -196,12 +202,13 @@ impl Registrar {
 
     /// Why other members refuse this node, if they do. Its own replica may never hear that the cluster gave the node up:
     /// who is no member of a group gets no entries, not even those that say so.
-    async fn refused_elsewhere(&self) -> Option<String> {
+    async fn refused_elsewhere(&self) -> Option<Dismissal> {
         if self.views.age().is_some_and(|age| age < SILENCE) {
             return None;
         }
         match self.by_others().await {
-            Err(StartError::Refused(why)) => Some(why),
+            Err(StartError::GivenUp(node)) => Some(Dismissal::GivenUp(node)),
+            Err(StartError::Refused(why)) => Some(Dismissal::Refusal(why)),
             _ => None,
         }
     }

@@ -9,7 +9,7 @@ use esker_kv::KvError;
 use esker_metadata::Remedy;
 use esker_rpc::StorageError;
 use esker_storage::{DataDirError, NodeOpenError, OpenError};
-use esker_types::NodeState;
+use esker_types::{NodeId, NodeState};
 use esker_wal::WalError;
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -127,6 +127,8 @@ pub enum StartError {
     NoLeader,
     #[error("the cluster refuses this node: {0}")]
     Refused(String),
+    #[error("the cluster refuses this node: {}", esker_rpc::ControlError::Gone(*.0))]
+    GivenUp(NodeId),
     #[error(
         "this node was {}: other nodes have taken its place, and it can't come back. To use the machine again, start \
          with an empty data directory: it joins as a new node",

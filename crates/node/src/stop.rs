@@ -2,7 +2,7 @@
 
 use crate::disks::DiskSet;
 use crate::start_error::StartError;
-use esker_types::NodeState;
+use esker_types::{NodeId, NodeState};
 use tokio::sync::watch;
 
 /// What can end a node, or the nodes of all disks, from within.
@@ -23,6 +23,8 @@ pub enum Ends {
 pub enum Dismissal {
     /// It was declared lost, or removed.
     Up(NodeState),
+    /// Another node says that it was one of the two.
+    GivenUp(NodeId),
     /// The cluster refuses it.
     Refusal(String),
 }
@@ -42,6 +44,7 @@ pub async fn failure(ends: &mut Ends) -> StartError {
         why = failed => StartError::Failed(why.unwrap_or_else(|| "the replica is gone".to_owned())),
         given = gone(dismissal) => match given {
             Dismissal::Up(state) => StartError::Gone(state),
+            Dismissal::GivenUp(node) => StartError::GivenUp(node),
             Dismissal::Refusal(why) => StartError::Refused(why),
         },
     }

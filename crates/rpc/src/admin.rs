@@ -176,6 +176,9 @@ pub enum ControlError {
     /// There is no such node.
     #[error("there is no node {0}")]
     NoSuchNode(NodeId),
+    /// The cluster has given this node up. Releases up to format level 5 send and recognise only the text.
+    #[error("node {0} was declared lost or removed, and can't come back: start with an empty data directory")]
+    Gone(NodeId),
     /// Nobody could be reached who can do it. It may be done all the same.
     #[error("{0}")]
     Unavailable(String),

@@ -194,7 +194,7 @@ struct Wanted {
 fn control_error(endpoint: &str, error: ControlError) -> Error {
     let endpoint = endpoint.to_owned();
     match error {
-        ControlError::Refused(why) => Error::Failed(why),
+        error @ (ControlError::Refused(_) | ControlError::Gone(_)) => Error::Failed(error.to_string()),
         ControlError::NoSuchNode(node) => Error::NoSuchNode(node.to_string()),
         ControlError::Unavailable(why) => Error::Unreachable { endpoint, why },
         ControlError::Denied(why) => Error::Denied { endpoint, why },

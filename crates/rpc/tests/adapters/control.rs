@@ -97,6 +97,7 @@ async fn a_node_is_controlled_over_the_network_as_it_is_directly() {
         ControlError::NoSuchNode(NodeId(77)),
         ControlError::Unavailable("no leader".to_owned()),
         ControlError::Denied("no".to_owned()),
+        ControlError::Gone(NodeId(7)),
     ] {
         let node = Arc::new(ScriptedControl::failing(&error));
         errors_arrive_as_they_were_given(&*node, &error).await;

@@ -8,7 +8,6 @@ use super::node_thread::{End, Event, NodeThread, PANICKED};
 use esker_node::disks::plan::{MISSING, check_apart, check_together};
 use esker_node::disks::survey::{Content, HANG_SECONDS, Survey};
 use esker_node::disks::{DiskError, DiskState, DiskStatus, StartRequest};
-use esker_node::proposals::GONE;
 use esker_node::start_error::StartError;
 use esker_storage::Affiliation;
 use esker_types::FormatLevel;
@@ -133,8 +132,7 @@ impl Supervisor {
 
     fn note_failure(&self, error: &StartError) {
         let state = match error {
-            StartError::Gone(_) => DiskState::Removed,
-            StartError::Refused(why) if why.contains(GONE) => DiskState::Removed,
+            StartError::Gone(_) | StartError::GivenUp(_) => DiskState::Removed,
             // Only the node has to restart.
             StartError::Failed(why) => DiskState::Failed(format!("its log or index failed: {why}")),
             error => DiskState::Failed(error.to_string()),

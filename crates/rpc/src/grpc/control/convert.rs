@@ -118,6 +118,7 @@ impl From<ControlError> for proto::Failure {
     fn from(error: ControlError) -> proto::Failure {
         let (kind, message, node) = match error {
             ControlError::Refused(why) => (Kind::Refused, why, 0),
+            ControlError::Gone(node) => (Kind::Refused, ControlError::Gone(node).to_string(), node.0),
             ControlError::NoSuchNode(node) => (Kind::NoSuchNode, String::new(), node.0),
             ControlError::Unavailable(why) => (Kind::Unavailable, why, 0),
             ControlError::Denied(why) => (Kind::Denied, why, 0),
@@ -129,6 +130,7 @@ impl From<ControlError> for proto::Failure {
 impl From<proto::Failure> for ControlError {
     fn from(failure: proto::Failure) -> ControlError {
         match failure.kind() {
+            Kind::Refused if failure.node != 0 => ControlError::Gone(NodeId(failure.node)),
             Kind::Refused => ControlError::Refused(failure.message),
             Kind::NoSuchNode => ControlError::NoSuchNode(NodeId(failure.node)),
             Kind::Denied => ControlError::Denied(failure.message),
