@@ -5,6 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Events that runs count with [`Oracle::saw`](crate::oracle::Oracle::saw), each of which some seed must reach.
 const REQUIRED: &[&str] = &[
+    "crash while forming",
+    "node replaced",
+    "first node replaced",
+    "node replaced at another address",
     "stale put",
     "put overtaken by a fence",
     "half of a split group fenced",
@@ -93,6 +97,8 @@ const REQUIRED: &[&str] = &[
 
 /// The required events that depend on so much chance that a short sweep may miss them.
 const RARE: &[&str] = &[
+    "first node replaced",
+    "node replaced at another address",
     "node with shards drained",
     "staged data committed",
     "node with shards lost by silence",

@@ -27,6 +27,8 @@ use crate::world::machine::Machine;
 pub enum Mutant {
     /// Puts don't tell which replicas are late, so that nobody repairs them.
     ForgetLate,
+    /// An empty first node founds a store without listening for the one that misses it.
+    DeafFounder,
     /// Queries are answered from a replica's own rows, without asking the leader.
     StaleReads,
     /// A blob counts as stored once it was sent.
@@ -57,7 +59,7 @@ pub enum Mutant {
     UncommittedStripes,
     /// Workers delete the shards of a stripe that was refused.
     DeleteRefusedShards,
-    /// Nodes don't scrub, so damage that no read meets stays.
+    /// Nodes scrub only when they start, so damage that no read meets stays.
     NeverScrub,
     /// Trimming moves a feed's readers to its end instead of waiting for them.
     SkipReaders,

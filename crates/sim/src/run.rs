@@ -1,15 +1,18 @@
 //! One run: a seed, from nothing to a verdict.
 
 use crate::determinism;
-use crate::faults::{DiskPace, Trouble};
+use crate::faults::{DiskPace, Trouble, below, forming};
 use crate::invariants::{EqualStates, Invariants};
 use crate::liveness::{self, End};
 use crate::mutants::Mutant;
-use crate::world::Cluster;
 use crate::world::coding::Hardship;
 use crate::world::gateway::reach;
+use crate::world::operator::Operator;
 use crate::world::plan::Scale;
+use crate::world::{self, COPIES, Cluster};
 use esker_env::{OneThread, SeededRandom};
+use esker_node::settings::Beginning;
+use esker_rpc::{AdminRequest, DataLoss};
 use esker_types::FormatLevel;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -93,13 +96,8 @@ struct Run {
 
 impl Run {
     fn all(&mut self, random: &SeededRandom, pace: DiskPace) -> Result<(), String> {
-        self.cluster.raise_level(self.cluster.scale.first_level);
-        self.until(FORM_LIMIT, "the cluster is formed", Cluster::is_ready)?;
+        self.form(&random.fork())?;
         let hardship = self.cluster.scale.features.hardship();
-        if matches!(hardship, Some(Hardship::Crowding(_))) {
-            // The limits apply only once the third host or zone is known.
-            self.until(FORM_LIMIT, "all nodes are registered", Cluster::is_complete)?;
-        }
         let mut trouble = Trouble::new(random.fork(), pace, self.cluster.elapsed());
         let end = self.cluster.elapsed() + self.cluster.scale.trouble;
         let mut upgrade = self.cluster.scale.upgrade_after().map(|after| self.cluster.elapsed() + after);
@@ -116,10 +114,11 @@ impl Run {
         self.replace_due = has_silence.then(|| self.cluster.elapsed());
         self.pass(CALM)?;
         self.cluster.end_clients();
-        self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)?;
-        if has_silence {
-            self.until(LOST_LIMIT, "the silent node is back or given up", Cluster::is_complete)?;
+        if random.chance(2, 3) && trouble.can_spare_a_disk(&self.cluster) {
+            self.replace_node(random)?;
         }
+        self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)?;
+        self.until(LOST_LIMIT, "every machine has a node that takes part", Cluster::is_complete)?;
         self.audit()?;
         let agreed = |cluster: &Cluster| EqualStates::default().all_equal(cluster).is_ok();
         self.until(AGREE_LIMIT, "all machines have applied the same entries", agreed).map_err(|error| {
@@ -128,6 +127,48 @@ impl Run {
         })?;
         self.invariants.end(&self.cluster)?;
         esker_checker::check(&self.cluster.oracle.history()).map_err(|error| error.to_string())
+    }
+
+    fn form(&mut self, random: &SeededRandom) -> Result<(), String> {
+        if self.cluster.machines[0].beginning() == Beginning::Alone {
+            // Nothing happens while it listens for an existing store.
+            self.until(FORM_LIMIT, "the first node founds a store", |cluster| {
+                cluster.plan.watch.store().is_some()
+            })?;
+        }
+        for pause in forming::pauses(random) {
+            self.pass(pause)?;
+            forming::strike(&mut self.cluster, random);
+        }
+        self.until(FORM_LIMIT, "all nodes have joined", Cluster::is_complete)?;
+        let copies = self.cluster.machines.len().min(COPIES);
+        self.until(FORM_LIMIT, "replicas and votes are spread", |cluster| cluster.has_copies(copies))?;
+        self.cluster.open();
+        self.cluster.raise_level(self.cluster.scale.first_level);
+        self.until(FORM_LIMIT, "all gateways are ready", Cluster::is_ready)
+    }
+
+    /// Follows "Replace a node" in `docs/operations.md`. The others are running, so the machine keeps its flags.
+    fn replace_node(&mut self, random: &SeededRandom) -> Result<(), String> {
+        let at = if random.chance(2, 3) { 0 } else { below(random, self.cluster.machines.len()) };
+        let machine = self.cluster.machines[at].clone();
+        let (old, flags) = (machine.node(), machine.beginning());
+        self.cluster.note(format_args!("--- {} is replaced, with {flags:?}", machine.name));
+        self.cluster.crash(at, world::End::Wipe);
+        if random.chance(1, 4) {
+            self.cluster.join();
+            self.cluster.order(AdminRequest::Replace(old, None, DataLoss::Refused));
+            self.until(LOST_LIMIT, "the old node is given up", |cluster| !cluster.takes_part(old))?;
+            self.cluster.oracle.saw("node replaced at another address");
+        }
+        self.cluster.oracle.saw(if flags == Beginning::Alone {
+            "first node replaced"
+        } else {
+            "node replaced"
+        });
+        machine.set_beginning(flags);
+        self.cluster.restart(at);
+        Ok(())
     }
 
     fn step(&mut self) -> Result<(), String> {
@@ -172,6 +213,7 @@ impl Run {
             let reach = reach(&gateway)?;
             let end = End {
                 oracle: &oracle,
+                operator: &Operator::new(gateway.clone()),
                 scale: &scale,
                 time: &time,
                 watch: &watch,

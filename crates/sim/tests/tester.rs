@@ -40,6 +40,11 @@ fn replicas_that_nobody_repairs_are_found() {
 }
 
 #[test]
+fn a_replaced_first_node_that_founds_a_second_store_is_found() {
+    found("deaf-founder", "0..60", "is in a second store");
+}
+
+#[test]
 fn reads_that_skip_the_leader_are_found() {
     found(
         "stale-reads",

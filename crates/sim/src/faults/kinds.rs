@@ -88,6 +88,6 @@ fn links(random: &SeededRandom, cluster: &Cluster, machine: usize) -> Fault {
     Fault::Links(harm, links)
 }
 
-pub(super) fn below(random: &SeededRandom, count: usize) -> usize {
+pub(crate) fn below(random: &SeededRandom, count: usize) -> usize {
     usize::try_from(random.below(count.max(1) as u64)).unwrap_or(0)
 }

@@ -2,6 +2,7 @@
 
 mod ambush;
 mod disks;
+pub mod forming;
 mod kinds;
 mod rot;
 mod slow_bodies;
@@ -9,14 +10,15 @@ mod stalls;
 
 pub use ambush::Ambush;
 pub use disks::Illness;
+pub(crate) use kinds::below;
 pub use kinds::{Fault, Harm, draw};
 pub use slow_bodies::SlowBodies;
 pub use stalls::Stalls;
 
 use crate::world::coding::{Absence, Coding, Hardship};
-use crate::world::{Cluster, End};
+use crate::world::{COPIES, Cluster, End};
 use esker_env::{Random as _, SeededRandom};
-use esker_types::NodeState;
+use esker_rpc::AdminRequest;
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::PoisonError;
@@ -142,6 +144,13 @@ impl Trouble {
         cluster.note("--- healed");
     }
 
+    /// Whether all data and the majority would survive the loss of any machine's disk.
+    pub fn can_spare_a_disk(&self, cluster: &Cluster) -> bool {
+        self.wiped == Wiped::NotYet
+            && cluster.scale.features.coding.as_ref().is_none_or(Coding::may_wipe)
+            && cluster.has_copies(COPIES)
+    }
+
     /// Chance alone wipes a disk mostly at the start, when there are no shards to repair yet.
     fn is_wipe_due(&self, cluster: &Cluster) -> bool {
         let coding = cluster.scale.features.coding.as_ref().filter(|coding| coding.may_wipe());
@@ -178,7 +187,7 @@ impl Trouble {
             _ => {}
         }
         if let Fault::Crash(_, End::Wipe) = fault {
-            let calm = self.current.is_empty() && cluster.machines.len() > 2 && self.wiped == Wiped::NotYet;
+            let calm = self.current.is_empty() && self.can_spare_a_disk(cluster);
             let allowed = calm || self.is_wipe_due(cluster);
             if allowed {
                 self.wiped = Wiped::Once;
@@ -192,7 +201,7 @@ impl Trouble {
         match fault {
             Fault::Crash(at, end) => cluster.crash(*at, *end),
             Fault::Gateway(at) => cluster.bounce_gateway(*at),
-            Fault::Drain(at) => cluster.order(*at, NodeState::Draining),
+            Fault::Drain(at) => cluster.order(AdminRequest::Drain(cluster.machines[*at].node())),
             Fault::Join => cluster.join(),
             Fault::Disk(at, illness) => {
                 if illness.is_full() {
@@ -221,7 +230,7 @@ impl Trouble {
         match fault {
             Fault::Crash(at, _) => cluster.restart(*at),
             Fault::Gateway(_) | Fault::Join => {}
-            Fault::Drain(at) => cluster.order(*at, NodeState::Active),
+            Fault::Drain(at) => cluster.order(AdminRequest::Undrain(cluster.machines[*at].node())),
             Fault::Disk(at, illness) => {
                 cluster.crash(*at, illness.end);
                 cluster.restart(*at);

@@ -13,6 +13,7 @@ use crate::scenarios::{expiry, mirror};
 use crate::watch::Watch;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
+use crate::world::operator::Operator;
 use crate::world::plan::{Ending, Scale, Versioning};
 use esker_checker::ReadOutcome;
 use esker_index::query::{GetGroupSummary, GetUsage, VersionEntry};
@@ -86,7 +87,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
         stripes::rot_is_repaired(reach, &blobs, end.watch).await?;
         stripes::run_ends(reach, &blobs).await?;
         if coding.drains {
-            stripes::drain_ends(reach).await?;
+            stripes::drain_ends(reach, end.operator).await?;
             groups_settle().await?;
         }
         all_are_stored(reach, &blobs).await?;
@@ -109,6 +110,8 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
 pub struct End<'a> {
     /// What was promised.
     pub oracle: &'a Oracle,
+    /// Who drains nodes.
+    pub operator: &'a Operator,
     /// How large it was.
     pub scale: &'a Scale,
     /// The time.

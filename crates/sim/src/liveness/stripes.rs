@@ -3,11 +3,13 @@
 use super::{PAUSE, REST_LIMIT, eventually, text};
 use crate::watch::Watch;
 use crate::world::gateway::Reach;
+use crate::world::operator::Operator;
 use esker_cluster::stripe::{layout_of, read_shard, stripe_of};
 use esker_cluster::{ClusterView, planning};
-use esker_index::command::{CommandBody, SetErasure, SetNodeState};
+use esker_index::command::{CommandBody, SetErasure};
 use esker_index::query::{ErasureStatus, GetErasureStatus, ListStaged, ListStripes};
 use esker_index::records::{ShardRef, StripeRecord};
+use esker_rpc::AdminRequest;
 use esker_types::{BlobId, GroupId, NodeId, NodeState, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -115,7 +117,7 @@ pub(super) async fn run_ends(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Re
 }
 
 /// Drains the node with the most shards, if the others can take them, and waits until nothing names it.
-pub(super) async fn drain_ends(reach: &Reach) -> Result<(), String> {
+pub(super) async fn drain_ends(reach: &Reach, operator: &Operator) -> Result<(), String> {
     let statuses = async || reach.session.ask_groups(GetErasureStatus).await.map_err(text);
     let (view, before) = (reach.views.refresh().await.map_err(text)?, statuses().await?);
     let codes = before.iter().flat_map(|status| &status.codes).map(|(code, _)| *code).chain(view.code());
@@ -124,7 +126,7 @@ pub(super) async fn drain_ends(reach: &Reach) -> Result<(), String> {
     let Some((node, _)) = fullest.max_by_key(|(_, shards)| *shards).filter(|_| active(&view) > needed) else {
         return Ok(());
     };
-    propose(reach, SetNodeState { node, state: NodeState::Draining }.into()).await?;
+    operator.ask(&AdminRequest::Drain(node)).await.map_err(text)?;
     eventually(REST_LIMIT, 4 * PAUSE, async || {
         let view = reach.views.refresh().await.map_err(text)?;
         let shards = shards_by_node(&statuses().await?).remove(&node);

@@ -1,16 +1,16 @@
 //! The machines of the counted simulation, and running things on them.
 
 use super::Shape;
-use super::node::{self, Access, Setup};
+use super::node::{self, Access, Setup, VOTERS};
 use crate::invariants::MachineRows;
 use crate::world::clock::SimTime;
 use crate::world::machine::Machine;
 use esker_env::SeededRandom;
 use esker_index::command::CommandBody;
 use esker_index::query::{GetTopology, PlacementState, QuerySpec, Topology};
+use esker_node::settings::Beginning;
 use esker_types::{GroupId, NodeId};
 use std::cell::RefCell;
-use std::num::NonZeroUsize;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,18 +46,9 @@ impl LargeCluster {
             .build();
         let mut cluster = LargeCluster { shape, sim, nodes: Vec::new(), time: SimTime::default(), random };
         let machines: Vec<Arc<Machine>> = (0..shape.nodes).map(|at| cluster.new_machine(at)).collect();
-        let members =
-            machines[..shape.metadata_nodes].iter().map(|machine| (machine.node(), machine.address()));
-        let members: Vec<(NodeId, String)> = members.collect();
-        let nodes_expected = NonZeroUsize::new(shape.nodes).ok_or("a cluster needs nodes")?;
+        let founders: Vec<String> = machines[..VOTERS].iter().map(|machine| machine.address()).collect();
         for machine in machines {
-            cluster.switch_on(Setup {
-                shape,
-                machine,
-                members: members.clone(),
-                nodes_expected,
-                errands: RefCell::default(),
-            });
+            cluster.switch_on(machine, founders.clone());
         }
         cluster.until(SETTLE_LIMIT, "all nodes have joined", |cluster| {
             let has_rows = |machine: &Machine| MachineRows::of(machine, GroupId::DIRECTORY).is_some();
@@ -72,23 +63,22 @@ impl LargeCluster {
         Arc::new(Machine::new(at, self.time.clone(), self.random.fork()))
     }
 
-    fn switch_on(&mut self, setup: Setup) {
-        let setup = Rc::new(setup);
+    fn switch_on(&mut self, machine: Arc<Machine>, founders: Vec<String>) {
+        machine.set_beginning(if machine.at < VOTERS {
+            Beginning::Peers(founders)
+        } else {
+            Beginning::Join(founders)
+        });
+        let setup = Rc::new(Setup { shape: self.shape, machine, errands: RefCell::default() });
         self.nodes.push(setup.clone());
         self.sim.host(setup.machine.name.clone(), move || node::run(setup.clone()));
     }
 
     /// Adds a node without the metadata role, and waits until it serves.
     pub(super) fn add_node(&mut self) -> Result<NodeId, String> {
-        let (machine, first) = (self.new_machine(self.len()), &self.nodes[0]);
-        let (node, members, nodes_expected) = (machine.node(), first.members.clone(), first.nodes_expected);
-        self.switch_on(Setup {
-            shape: self.shape,
-            machine,
-            members,
-            nodes_expected,
-            errands: RefCell::default(),
-        });
+        let machine = self.new_machine(self.len());
+        let (node, founders) = (machine.node(), self.machines().take(VOTERS).map(Machine::address).collect());
+        self.switch_on(machine, founders);
         self.until(SETTLE_LIMIT, "the new node has joined", |cluster| cluster.serves(cluster.len() - 1))?;
         Ok(node)
     }

@@ -43,7 +43,7 @@ pub(super) async fn found(host: &Gateway, session: &Session, grouping: Grouping)
     let metadata = &session.objects.metadata;
     // A group has as many voters as there are nodes, and one with fewer than three would not survive a wiped machine.
     let topology = async || metadata.ask(GroupId::DIRECTORY, GetTopology { newer_than: 0 }).await;
-    while host.retry(topology).await.is_none_or(|topology| topology.nodes.len() < host.plan.founders.len()) {
+    while host.retry(topology).await.is_none_or(|topology| topology.nodes.len() < host.plan.scale.machines) {
         sleep(PAUSE).await;
     }
     let command = CommandBody::from(SetGroupCount { count: GroupCount::Fixed(grouping.count) });

@@ -17,10 +17,8 @@ use crate::world::machine::Machine;
 use async_trait::async_trait;
 use deletions::Suspicion;
 use esker_rpc::testing::Delegate;
-use esker_rpc::{
-    BlobBody, Headroom, Storage, StorageError, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot,
-};
-use esker_types::{BlobId, Fence, NodeId, PlacementEpoch, PlacementGroup};
+use esker_rpc::{BlobBody, Headroom, Storage, StorageError};
+use esker_types::{BlobId, ClusterId, Fence, NodeId, PlacementEpoch, PlacementGroup};
 use fences::Flight;
 use known::KnownGroups;
 use std::collections::BTreeMap;
@@ -36,6 +34,8 @@ pub struct Watch {
 
 #[derive(Debug, Default)]
 struct State {
+    /// The first cluster that any node has settled in.
+    store: Option<ClusterId>,
     machines: Vec<Arc<Machine>>,
     /// The epochs that nodes have acknowledged.
     promised: BTreeMap<(NodeId, PlacementGroup), PlacementEpoch>,
@@ -71,8 +71,6 @@ impl Watch {
 pub struct Watched {
     /// What it does.
     pub storage: Arc<dyn Storage>,
-    /// The node's stripe worker.
-    pub worker: WorkerSlot,
     /// Which one it is.
     pub node: NodeId,
     /// Who looks.
@@ -112,9 +110,5 @@ impl Delegate for Watched {
         self.storage.fence(fences).await?;
         self.promise(fences).await;
         Ok(())
-    }
-
-    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
-        self.worker.change(tasks).await
     }
 }

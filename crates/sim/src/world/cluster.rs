@@ -16,7 +16,9 @@ use crate::trace::Trace;
 use crate::watch::Watch;
 use esker_env::SeededRandom;
 use esker_index::query::{GetTopology, NodeRecord, Topology};
-use esker_types::{FormatLevel, GroupId, NodeId, NodeState};
+use esker_node::settings::Beginning;
+use esker_rpc::AdminRequest;
+use esker_types::{FormatLevel, GroupId, NodeId};
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -27,6 +29,9 @@ use turmoil::Sim;
 const TICK: Duration = Duration::from_millis(2);
 /// Segments that wait for a stream's reader.
 const TCP_SEGMENTS: usize = 4096;
+
+/// How many replicas and voters a cluster has at least, if it has the machines.
+pub const COPIES: usize = 3;
 
 /// A simulation.
 pub struct Cluster {
@@ -50,11 +55,11 @@ pub struct Cluster {
     random: SeededRandom,
     members: watch::Sender<Vec<(NodeId, String)>>,
     go_on: watch::Sender<bool>,
-    orders: mpsc::UnboundedSender<(NodeId, NodeState)>,
+    orders: Option<mpsc::UnboundedSender<AdminRequest>>,
 }
 
 impl Cluster {
-    /// All machines and gateways, switched on.
+    /// Switches all machines on. They form a cluster as peers, or the first one founds it and the others join.
     pub fn start(seed: u64, scale: Scale, mutant: Option<Mutant>, random: &SeededRandom) -> Cluster {
         let (time, trace, oracle) = (SimTime::default(), Trace::default(), Oracle::default());
         let machines: Vec<Arc<Machine>> = (0..scale.machines).map(|at| machine(at, &time, random)).collect();
@@ -62,11 +67,18 @@ impl Cluster {
         machines.iter().for_each(|machine| watch.add(machine.clone()));
         let founders: Vec<(NodeId, String)> =
             machines.iter().map(|machine| (machine.node(), machine.address())).collect();
-        let (members, seen) = watch::channel(founders.clone());
+        // Hundreds of placement groups would take long to move to each new node.
+        let is_grown = !scale.features.splits && random.chance(1, 2);
+        let addresses: Vec<String> = founders.iter().map(|(_, address)| address.clone()).collect();
+        for machine in &machines {
+            machine.set_beginning(match machine.at {
+                _ if !is_grown => Beginning::Peers(addresses.clone()),
+                0 => Beginning::Alone,
+                _ => Beginning::Join(addresses[..1].to_vec()),
+            });
+        }
+        let (members, seen) = watch::channel(founders);
         let plan = Arc::new(Plan {
-            first: machines[0].name.clone(),
-            founder: founders[0].0,
-            founders,
             mutant,
             scale: scale.clone(),
             watch,
@@ -93,9 +105,7 @@ impl Cluster {
         };
         let gateways = (0..scale.gateways).map(|number| gateway(number, scale.clients)).collect();
         let steady = gateway(scale.gateways, 0);
-        let mut sim = network(seed, &scale);
-        let (orders, given) = mpsc::unbounded_channel();
-        sim.client("operator", operator::run(given, steady.clone()));
+        let sim = network(seed, &scale);
         let random = random.fork();
         let mut cluster = Cluster {
             sim,
@@ -110,16 +120,19 @@ impl Cluster {
             random,
             members,
             go_on,
-            orders,
+            orders: None,
         };
-        cluster.switch_on();
+        for machine in cluster.machines.clone() {
+            cluster.switch_on_machine(machine);
+        }
         cluster
     }
 
-    fn switch_on(&mut self) {
-        for machine in self.machines.clone() {
-            self.switch_on_machine(machine);
-        }
+    /// Starts the gateways and the operator, once the cluster is formed.
+    pub fn open(&mut self) {
+        let (orders, given) = mpsc::unbounded_channel();
+        self.orders = Some(orders);
+        self.sim.client("operator", operator::run(given, self.steady.clone()));
         for (number, gateway) in self.gateways.iter().enumerate() {
             let gateway = gateway.clone();
             self.sim.host(format!("gateway-{number}"), move || gateway::run(gateway.clone()));
@@ -144,6 +157,10 @@ impl Cluster {
                 Some(Failure::OfDisk(why)) => {
                     self.note(format_args!("{} stops: {why}", self.machines[at].name));
                     self.oracle.saw("stop because of a disk");
+                    self.crash(at, End::Kill);
+                }
+                Some(Failure::Dismissed) => {
+                    self.note(format_args!("{} stops: it was given up", self.machines[at].name));
                     self.crash(at, End::Kill);
                 }
                 Some(Failure::Unexpected(why)) => {
@@ -184,13 +201,24 @@ impl Cluster {
         }
         self.sim.crash(self.machines[at].name.as_str());
         if end == End::Wipe {
+            // As the manual says for a first node, if the others may be down.
+            if self.machines[at].beginning() == Beginning::Alone {
+                self.machines[at].set_beginning(self.join_others(at));
+            }
             self.tell_members();
         }
+    }
+
+    fn join_others(&self, at: usize) -> Beginning {
+        Beginning::Join(
+            self.machines.iter().filter(|other| other.at != at).map(|other| other.address()).collect(),
+        )
     }
 
     /// Another machine comes.
     pub fn join(&mut self) {
         let machine = machine(self.machines.len(), &self.time, &self.random);
+        machine.set_beginning(self.join_others(machine.at));
         self.plan.watch.add(machine.clone());
         self.machines.push(machine.clone());
         self.tell_members();
@@ -209,11 +237,22 @@ impl Cluster {
 
     /// Whether every machine runs, and its node takes part.
     pub fn is_complete(&self) -> bool {
-        let nodes = self.nodes();
-        self.machines.iter().all(|machine| {
-            machine.process().is_some()
-                && nodes.iter().any(|(node, record)| *node == machine.node() && record.takes_part())
-        })
+        self.machines.iter().all(|machine| machine.process().is_some() && self.takes_part(machine.node()))
+    }
+
+    /// Whether the cluster counts on this node.
+    pub fn takes_part(&self, node: NodeId) -> bool {
+        self.nodes().iter().any(|(other, record)| *other == node && record.takes_part())
+    }
+
+    /// Whether every placement group has so many replicas, and every machine knows of so many voters.
+    pub fn has_copies(&self, count: usize) -> bool {
+        let placements = self.topology().unwrap_or_default().placements;
+        let voters =
+            |machine: &Machine| Some(machine.process()?.status(GroupId::DIRECTORY).ok()?.voters.len());
+        !placements.is_empty()
+            && placements.iter().all(|group| group.replicas.len() >= count)
+            && self.machines.iter().all(|machine| voters(machine) >= Some(count))
     }
 
     /// Whether a placement group has its replicas on this machine and on a node that was given up. A write quorum may
@@ -239,10 +278,10 @@ impl Cluster {
         self.members.send_replace(now.collect());
     }
 
-    /// Orders that a machine's node is to be drained, or not any more.
-    pub fn order(&self, at: usize, state: NodeState) {
+    /// Has the operator make a request, after the earlier ones.
+    pub fn order(&self, request: AdminRequest) {
         // The operator is there as long as the cluster.
-        let _ = self.orders.send((self.machines[at].node(), state));
+        let _ = self.orders.as_ref().expect("the cluster is open").send(request);
     }
 
     /// Has an operator raise the format level. Awaits nothing.

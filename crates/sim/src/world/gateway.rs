@@ -2,9 +2,7 @@
 
 use super::clock::{SimClock, SimTime};
 use super::link::{Others, network};
-use super::machine::cluster;
 use super::plan::{Plan, Versioning};
-use super::traffic::Traffic;
 use crate::clients::content::INLINE_BYTES_MAX;
 use crate::clients::{BUCKET, Session, Work, work};
 use crate::faults::{Ambush, SlowBodies, Stalls};
@@ -181,7 +179,7 @@ pub struct Reach {
 pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let clock = Arc::new(SimClock::new(gateway.time.clone()));
     let random = Arc::new(gateway.random.fork());
-    let network = network(NodeId(random.u64()), clock, Traffic::default())?;
+    let network = network(gateway.plan.cluster(), NodeId(random.u64()), clock);
     let metadata = gateway.plan.remote(&network);
     let clock = metadata.clock();
     let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
@@ -214,14 +212,14 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         storage = Arc::new(SlowBodies { blobs: storage, gateway: gateway.clone() });
     }
     let settings = Settings {
-        cluster: cluster(),
+        cluster: gateway.plan.cluster(),
         key_ring: gateway.plan.scale.features.key_percent.map(|_| encryption::key_ring()),
         inline_bytes_max: INLINE_BYTES_MAX,
         stage_after: STAGE_AFTER,
         ..Settings::default()
     };
     // It seals the keys of an import's source.
-    let key = Arc::new(IdentityKey::new([0x69; 32]));
+    let key = Arc::new(IdentityKey::new(super::machine::IDENTITY_KEY));
     let components = Components { metadata, storage, identity_keys: Arc::new(key), clock, random };
     let objects = Arc::new(Objects::new(components, settings));
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));

@@ -1,26 +1,30 @@
 //! A process among others: its connections.
 
-use super::machine::cluster;
 use super::net::SimConnect;
 use super::traffic::Traffic;
 use crate::mutants::{Careless, Mutant};
 use crate::watch::{ParityReads, Watch};
 use esker_cluster::Dial;
 use esker_env::Clock;
-use esker_jobs::RaftMembers;
-use esker_metadata::MetadataHandle;
 use esker_rpc::Storage;
 use esker_rpc::grpc::RemoteStorage;
-use esker_rpc::transport::{ClusterCell, ClusterSecret, Identity, Network, SecretError};
-use esker_types::{GroupId, NodeId};
+use esker_rpc::transport::{ClusterCell, ClusterSecret, Identity, Network};
+use esker_types::{ClusterId, NodeId};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 
-/// The connections of a process, on the current runtime.
-pub fn network(node: NodeId, clock: Arc<dyn Clock>, traffic: Traffic) -> Result<Network, SecretError> {
-    let secret = ClusterSecret::new("the secret of all simulations")?;
-    let identity = Identity { secret, node, cluster: ClusterCell::of(cluster()), clock };
-    Ok(Network::new(identity, Arc::new(SimConnect(traffic)), Handle::current()))
+/// The cluster's secret.
+pub const SECRET: &str = "the secret of all simulations";
+
+/// The same as a key.
+pub fn secret() -> ClusterSecret {
+    ClusterSecret::new(SECRET).expect("it is long enough")
+}
+
+/// The connections of a process that is not a node, on the current runtime.
+pub fn network(cluster: ClusterId, node: NodeId, clock: Arc<dyn Clock>) -> Network {
+    let identity = Identity { secret: secret(), node, cluster: ClusterCell::of(cluster), clock };
+    Network::new(identity, Arc::new(SimConnect(Traffic::default())), Handle::current())
 }
 
 /// Other nodes, over the network.
@@ -44,15 +48,5 @@ impl Dial for Others {
             Some(mutant) => Arc::new(Careless { storage, mutant }),
             None => storage,
         }
-    }
-}
-
-/// The members of group 0, as a process's own replica knows them.
-pub struct KnownMembers(pub MetadataHandle);
-
-impl RaftMembers for KnownMembers {
-    fn contains(&self, node: NodeId) -> bool {
-        let status = self.0.status(GroupId::DIRECTORY);
-        status.map_or(true, |status| status.voters.contains(&node) || status.learners.contains(&node))
     }
 }

@@ -5,20 +5,20 @@ use super::engine::SimEngine;
 use super::net::PORT;
 use super::traffic::Traffic;
 use crate::faults::Illness;
-use esker_env::{Clock, Disk, Random, SeededRandom, SimDisk};
+use esker_env::{Permissions, Random, SeededRandom, SimDisk, write_atomically};
 use esker_metadata::MetadataHandle;
-use esker_storage::{ClusterChoice, DataDir};
-use esker_types::{ClusterId, NodeId};
+use esker_node::identity_key;
+use esker_node::settings::Beginning;
+use esker_storage::DataDir;
+use esker_types::NodeId;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Where a machine keeps its data.
 pub const DIR: &str = "/data";
 
-/// The cluster of every simulation.
-pub fn cluster() -> ClusterId {
-    ClusterId::from_bytes(*b"simulated cluste")
-}
+/// Every node is given this identity key, so that gateways need not ask for it.
+pub const IDENTITY_KEY: [u8; 32] = [0x69; 32];
 
 /// A machine.
 #[derive(Debug)]
@@ -32,6 +32,7 @@ pub struct Machine {
     /// What it has sent.
     pub traffic: Traffic,
     random: SeededRandom,
+    beginning: Mutex<Beginning>,
     parts: Mutex<MachineState>,
 }
 
@@ -53,6 +54,8 @@ enum Health {
     Ill,
     /// It ended by itself.
     Failed { why: String, ill: bool },
+    /// It ended because the cluster has given its node up.
+    Dismissed,
 }
 
 /// A process that ended by itself.
@@ -60,6 +63,8 @@ enum Health {
 pub enum Failure {
     /// Because of its disk: that is what it should do.
     OfDisk(String),
+    /// Because the cluster has given its node up.
+    Dismissed,
     /// For no reason that is known.
     Unexpected(String),
 }
@@ -70,7 +75,15 @@ impl Machine {
         let parts = MachineState::empty(&random);
         let name = format!("node-{}", at + 1);
         let (clock, traffic) = (Arc::new(SimClock::new(time)), Traffic::default());
-        Machine { name, at, clock, traffic, random, parts: Mutex::new(parts) }
+        Machine {
+            name,
+            at,
+            clock,
+            traffic,
+            random,
+            beginning: Mutex::new(Beginning::Alone),
+            parts: Mutex::new(parts),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, MachineState> {
@@ -80,6 +93,16 @@ impl Machine {
     /// Where others reach it.
     pub fn address(&self) -> String {
         format!("{}:{PORT}", self.name)
+    }
+
+    /// How its flags tell an empty node to find its cluster.
+    pub fn beginning(&self) -> Beginning {
+        self.beginning.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Changes those flags, from the next start on.
+    pub fn set_beginning(&self, beginning: Beginning) {
+        *self.beginning.lock().unwrap_or_else(PoisonError::into_inner) = beginning;
     }
 
     /// The node on its disk.
@@ -126,12 +149,18 @@ impl Machine {
         parts.health = Health::Failed { why, ill };
     }
 
+    /// The process has learned that its node was given up, and ended.
+    pub fn dismissed(&self) {
+        self.lock().health = Health::Dismissed;
+    }
+
     /// How its process failed, if it did and this was not asked before.
     pub fn take_failure(&self) -> Option<Failure> {
         let mut parts = self.lock();
         match std::mem::replace(&mut parts.health, Health::Well) {
             Health::Failed { why, ill: true } => Some(Failure::OfDisk(why)),
             Health::Failed { why, ill: false } => Some(Failure::Unexpected(why)),
+            Health::Dismissed => Some(Failure::Dismissed),
             health => {
                 parts.health = health;
                 None
@@ -170,28 +199,10 @@ impl MachineState {
 
     fn empty(random: &dyn Random) -> MachineState {
         let disk = SimDisk::seeded(random.u64());
-        let dir = DataDir::open_or_create(&disk, Path::new(DIR), ClusterChoice::Exactly(cluster()), random);
+        let dir = DataDir::open(&disk, Path::new(DIR), random);
         let node = dir.expect("an empty disk takes a directory").node();
+        write_atomically(&disk, &identity_key::path(Path::new(DIR)), &IDENTITY_KEY, Permissions::OwnerOnly)
+            .expect("an empty disk takes a file");
         MachineState { disk, engine: SimEngine::default(), node, process: None, health: Health::Well }
-    }
-}
-
-/// What a process gets of its machine.
-pub struct ProcessParts {
-    pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) random: Arc<dyn Random>,
-    pub(crate) engine: SimEngine,
-}
-
-impl Machine {
-    /// What a process gets that starts now.
-    pub(crate) fn given(&self) -> ProcessParts {
-        ProcessParts {
-            disk: Arc::new(self.disk()),
-            clock: self.clock.clone(),
-            random: Arc::new(self.random()),
-            engine: self.engine(),
-        }
     }
 }

@@ -12,6 +12,7 @@ pub mod net;
 pub mod node;
 pub mod operator;
 pub mod plan;
+pub mod process;
 pub mod traffic;
 
-pub use cluster::{Cluster, End};
+pub use cluster::{COPIES, Cluster, End};

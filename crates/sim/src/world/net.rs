@@ -2,7 +2,9 @@
 
 use super::traffic::{CountedStream, Traffic};
 use async_trait::async_trait;
-use esker_rpc::transport::{BoxedStream, Connect, Connection, Incoming, IncomingSender, Plane, read_preface};
+use esker_rpc::transport::{
+    Accepted, BoxedStream, Connect, Connection, Incoming, IncomingSender, Plane, read_preface,
+};
 use std::io;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -27,19 +29,16 @@ impl Connect for SimConnect {
     }
 }
 
-/// Starts to accept, until the machine stops. Returns the connections of Raft and the others.
-///
-/// # Errors
-/// The port is taken.
-pub async fn listen(traffic: Traffic) -> io::Result<(Incoming, Incoming)> {
-    let listener = TcpListener::bind(("0.0.0.0", PORT)).await?;
+/// The queues of a node's connections, and the task that opens its port and fills them until the machine stops.
+pub fn listener(traffic: Traffic) -> (Accepted, impl Future<Output = ()> + Send) {
     let ((to_raft, raft), (to_data, data)) = (Incoming::queue(), Incoming::queue());
-    tokio::spawn(async move {
+    let accept = async move {
+        let listener = TcpListener::bind(("0.0.0.0", PORT)).await.expect("a machine has one process");
         while let Ok((stream, _)) = listener.accept().await {
             tokio::spawn(sort(traffic.of_server(stream), to_raft.clone(), to_data.clone()));
         }
-    });
-    Ok((raft, data))
+    };
+    (Accepted { raft, data }, accept)
 }
 
 async fn sort(mut stream: CountedStream, raft: IncomingSender, data: IncomingSender) {

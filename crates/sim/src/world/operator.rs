@@ -4,15 +4,15 @@ use super::clock::{SimClock, SimTime};
 use super::gateway::{Gateway, PAUSE, reach};
 use super::link::network;
 use super::plan::Plan;
-use super::traffic::Traffic;
+use crate::faults::below;
 use crate::scenarios;
 use crate::trace::Trace;
 use esker_env::{Random as _, SeededRandom};
-use esker_index::command::{RaiseLevel, SetNodeState};
-use esker_objects::Objects;
-use esker_objects::metadata::ProposeError;
-use esker_rpc::{Metadata as _, Proposal};
-use esker_types::{FormatLevel, GroupId, NodeId, NodeState};
+use esker_index::command::RaiseLevel;
+use esker_rpc::grpc::RemoteControl;
+use esker_rpc::transport::Network;
+use esker_rpc::{AdminApi as _, AdminRequest, ControlError, Metadata as _, Proposal};
+use esker_types::{FormatLevel, GroupId, NodeId};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -24,24 +24,48 @@ const LIFETIME: Duration = Duration::from_secs(5);
 /// every step.
 ///
 /// # Errors
-/// Never, in a simulation whose secret is long enough.
-pub async fn run(
-    orders: mpsc::UnboundedReceiver<(NodeId, NodeState)>,
-    host: Arc<Gateway>,
-) -> turmoil::Result {
-    let session = reach(&host)?.session;
-    tokio::join!(obey(orders, &host, &session.objects), scenarios::run(&host, &session));
+/// Never.
+pub async fn run(mut orders: mpsc::UnboundedReceiver<AdminRequest>, host: Arc<Gateway>) -> turmoil::Result {
+    let (session, operator) = (reach(&host)?.session, Operator::new(host.clone()));
+    let obey = async {
+        while let Some(request) = orders.recv().await {
+            // A replacement is refused until the old node has been silent for a while, and the others have its data.
+            while operator.ask(&request).await.is_err() && matches!(request, AdminRequest::Replace(..)) {
+                tokio::time::sleep(5 * PAUSE).await;
+            }
+        }
+    };
+    tokio::join!(obey, scenarios::run(&host, &session));
     Ok(())
 }
 
-async fn obey(mut orders: mpsc::UnboundedReceiver<(NodeId, NodeState)>, host: &Gateway, objects: &Objects) {
-    while let Some((node, state)) = orders.recv().await {
+/// Makes the calls of `esker admin`.
+pub struct Operator {
+    host: Arc<Gateway>,
+    network: Network,
+}
+
+impl Operator {
+    /// One with connections of its own, on the current runtime.
+    pub fn new(host: Arc<Gateway>) -> Operator {
+        let network = network(host.plan.cluster(), NodeId(0), Arc::new(SimClock::new(host.time.clone())));
+        Operator { host, network }
+    }
+
+    /// Asks one node after another until one decides.
+    ///
+    /// # Errors
+    /// Its refusal.
+    pub async fn ask(&self, request: &AdminRequest) -> Result<String, ControlError> {
         loop {
-            let answer =
-                objects.metadata.propose(GroupId::DIRECTORY, SetNodeState { node, state }.into(), None).await;
-            host.note(format_args!("operator: {node} is to be {state:?}: {answer:?}"));
-            if matches!(answer, Ok(_) | Err(ProposeError::Refused(_))) {
-                break;
+            let members = self.host.plan.members.borrow().clone();
+            let (_, address) = &members[below(&self.host.random, members.len())];
+            let control =
+                RemoteControl::new(&self.network, NodeId(0), address).expect("machines have good addresses");
+            let answer = control.operate(request.clone()).await;
+            self.host.note(format_args!("operator: {request:?} at {address}: {answer:?}"));
+            if !matches!(answer, Err(ControlError::Unavailable(_) | ControlError::Denied(_))) {
+                return answer;
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -52,7 +76,7 @@ async fn obey(mut orders: mpsc::UnboundedReceiver<(NodeId, NodeState)>, host: &G
 /// acknowledged.
 ///
 /// # Errors
-/// Never, in a simulation whose secret is long enough.
+/// Never.
 pub async fn raise_level(
     level: FormatLevel,
     plan: Arc<Plan>,
@@ -60,7 +84,7 @@ pub async fn raise_level(
     trace: Trace,
     random: SeededRandom,
 ) -> turmoil::Result {
-    let network = network(NodeId(random.u64()), Arc::new(SimClock::new(time.clone())), Traffic::default())?;
+    let network = network(plan.cluster(), NodeId(random.u64()), Arc::new(SimClock::new(time.clone())));
     let metadata = plan.remote(&network);
     loop {
         let proposal = Proposal::new(RaiseLevel { level }.into(), LIFETIME, &*metadata.clock(), &random);

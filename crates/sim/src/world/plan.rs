@@ -12,7 +12,7 @@ use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
-use esker_types::{FormatLevel, NodeId};
+use esker_types::{ClusterId, FormatLevel, NodeId};
 use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -279,12 +279,6 @@ fn first_level(random: &SeededRandom) -> FormatLevel {
 /// What the processes of a simulation are told.
 #[derive(Debug)]
 pub struct Plan {
-    /// The name of the first machine.
-    pub first: String,
-    /// The node that begins the first group.
-    pub founder: NodeId,
-    /// The nodes that the cluster is formed of, and their addresses.
-    pub founders: Vec<(NodeId, String)>,
     /// A mistake of the product, if it is to make one.
     pub mutant: Option<Mutant>,
     /// How large it all is.
@@ -304,6 +298,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// The cluster that the nodes have formed.
+    pub fn cluster(&self) -> ClusterId {
+        self.watch.store().expect("gateways start once the cluster is formed")
+    }
+
     /// True for one client at a time, who then makes the large upload.
     pub fn take_large_upload(&self) -> bool {
         self.large_upload.swap(false, Ordering::Relaxed)
