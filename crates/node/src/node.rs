@@ -34,6 +34,7 @@ use esker_rpc::transport::NodeAddress;
 use esker_rpc::{AdminApi, BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
 use esker_types::{ErasureMode, FormatLevel, NodeRole};
+use futures::future::LocalBoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -353,11 +354,13 @@ impl Node {
     }
 
     /// Waits until the node should restart to rebuild its index.
-    pub async fn rebuild_due(&self) {
-        let Some(engine) = &self.engine else { return std::future::pending().await };
-        let UnjoinedNode { dir, network, address_book, .. } = &self.unjoined_node;
-        let (replicas, peers) = (self.access.replicas.as_ref(), Others(network.clone()));
-        damaged_index::rebuild_due(&**engine, dir.node(), replicas, &peers, address_book).await;
+    pub fn rebuild_due(&self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            let Some(engine) = &self.engine else { return std::future::pending().await };
+            let UnjoinedNode { dir, network, address_book, .. } = &self.unjoined_node;
+            let (replicas, peers) = (self.access.replicas.as_ref(), Others(network.clone()));
+            damaged_index::rebuild_due(&**engine, dir.node(), replicas, &peers, address_book).await;
+        })
     }
 
     /// Stops everything that is done in the background. The node still answers other nodes.
@@ -366,25 +369,27 @@ impl Node {
     }
 
     /// Hands leadership over, leaves the network, and closes what is on disk.
-    pub async fn close(self) -> Result<(), StartError> {
-        let Node { unjoined_node, engine, scrub, metadata, access, storage, .. } = self;
-        drop(scrub);
-        access.stop().await?;
-        if let Some(metadata) = metadata {
-            metadata.shutdown().await?;
-        }
-        if let Some(services) = unjoined_node.services {
-            services.stop.cancel();
-            services.serving.await?;
-        }
-        if let Some(storage) = storage {
-            storage.close().await?;
-        }
-        if let Some(engine) = engine {
-            esker_env::spawn_blocking(move || engine.sync()).await??;
-        }
-        tracing::info!("stopped");
-        Ok(())
+    pub fn close(self) -> LocalBoxFuture<'static, Result<(), StartError>> {
+        Box::pin(async move {
+            let Node { unjoined_node, engine, scrub, metadata, access, storage, .. } = self;
+            drop(scrub);
+            access.stop().await?;
+            if let Some(metadata) = metadata {
+                metadata.shutdown().await?;
+            }
+            if let Some(services) = unjoined_node.services {
+                services.stop.cancel();
+                services.serving.await?;
+            }
+            if let Some(storage) = storage {
+                storage.close().await?;
+            }
+            if let Some(engine) = engine {
+                esker_env::spawn_blocking(move || engine.sync()).await??;
+            }
+            tracing::info!("stopped");
+            Ok(())
+        })
     }
 }
 

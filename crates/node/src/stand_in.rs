@@ -43,7 +43,11 @@ pub struct StandIn {
 
 impl StandIn {
     /// Serves from when the index is put aside, if it ever is, until the node has started.
-    pub async fn run(self) {
+    pub fn spawn(self) {
+        tokio::spawn(self.run());
+    }
+
+    async fn run(self) {
         let store = self.remote.dir.kv();
         let is_aside = async {
             while !esker_kv::is_aside(&store).unwrap_or_default() {

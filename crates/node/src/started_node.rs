@@ -12,6 +12,7 @@ use crate::unjoined_node::UnjoinedNode;
 use esker_rpc::Metadata;
 use esker_storage::Origin;
 use esker_types::{FormatLevel, GroupId, NodeRole};
+use futures::future::LocalBoxFuture;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,26 +61,28 @@ pub struct KeyReport {
 
 impl StartedNode {
     /// Starts the roles. `new_keys` become the root keys of a store that has none, and was given none.
-    pub async fn start(
+    pub fn start<'a>(
         unjoined_node: UnjoinedNode,
-        settled: &Settled,
-        settings: &Settings,
-        world: &World,
-        words: &Words,
-        new_keys: &RootKeys,
-    ) -> Result<StartedNode, StartError> {
-        let mut node = Node::start(unjoined_node, settled, settings, world, words).await?;
-        let own = own_root_keys(settings, &node, world, new_keys).await?;
-        let is_gateway = settings.cluster.roles.has(NodeRole::Gateway);
-        let keys = KeyWatch {
-            agreement: is_gateway.then(|| node.agree_on_root_keys(own.clone(), settled, world)),
-            own,
-            ring: node.watch_key_ring(settings, world),
-            metadata: node.access().metadata.clone(),
-            origin: node.origin(),
-            key_file: root::path(&settings.data_dirs.system),
-        };
-        Ok(StartedNode { node, keys })
+        settled: &'a Settled,
+        settings: &'a Settings,
+        world: &'a World,
+        words: &'a Words,
+        new_keys: &'a RootKeys,
+    ) -> LocalBoxFuture<'a, Result<StartedNode, StartError>> {
+        Box::pin(async move {
+            let mut node = Node::start(unjoined_node, settled, settings, world, words).await?;
+            let own = own_root_keys(settings, &node, world, new_keys).await?;
+            let is_gateway = settings.cluster.roles.has(NodeRole::Gateway);
+            let keys = KeyWatch {
+                agreement: is_gateway.then(|| node.agree_on_root_keys(own.clone(), settled, world)),
+                own,
+                ring: node.watch_key_ring(settings, world),
+                metadata: node.access().metadata.clone(),
+                origin: node.origin(),
+                key_file: root::path(&settings.data_dirs.system),
+            };
+            Ok(StartedNode { node, keys })
+        })
     }
 
     /// `leaving` is cancelled once the process is told to stop.

@@ -15,6 +15,7 @@ use esker_rpc::transport::{
 };
 use esker_storage::DataDir;
 use esker_types::FormatLevel;
+use futures::future::LocalBoxFuture;
 use std::sync::Arc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -75,79 +76,83 @@ pub(crate) struct Services {
 
 impl UnjoinedNode {
     /// Locks the data directory and lets other nodes ask.
-    pub async fn open(
-        settings: &Settings,
-        world: &World,
+    pub fn open<'a>(
+        settings: &'a Settings,
+        world: &'a World,
         attachment: Attachment,
         waiting: Arc<Waiting>,
-    ) -> Result<UnjoinedNode, StartError> {
-        let credentials = match &attachment {
-            Attachment::Process(_) => Credentials::derive(settings.cluster.endpoint.as_ref(), world).await?,
-            Attachment::Disk(disk) => disk.credentials.clone(),
-            Attachment::Simulated(secret, ..) => Credentials::without_tls(secret.clone()),
-        };
-        let (settings, inner) = (settings.clone(), world.clone());
-        let (dir, founding, address_book) =
-            esker_env::spawn_blocking(move || on_disk(&settings, &inner)).await??;
-        let plain_calls = credentials.tls.as_ref().map(NodeTls::plain_calls).cloned().unwrap_or_default();
-        if dir.level() > FormatLevel::One {
-            plain_calls.end();
-        }
-        let path = dir.path().to_string_lossy().into_owned();
-        let connect = match &attachment {
-            Attachment::Process(_) => credentials.connect(),
-            Attachment::Simulated(_, connect, _) => connect.clone(),
-            Attachment::Disk(disk) => {
-                disk.switchboard.connector(&path, credentials.connect(), disk.cut_off.clone())
-            }
-        };
-        let network = credentials.network(dir.node(), connect, world);
-        let others = Arc::new(Others(network.clone()));
-        let mut control = NodeControl::new(
-            founding.clone(),
-            address_book.clone(),
-            others.clone(),
-            waiting.clone(),
-            world.metric_history.clone(),
-        );
-        let stop = CancellationToken::new();
-        let accepted = match attachment {
-            Attachment::Simulated(.., accepted) => Some(accepted),
-            Attachment::Process(listener) => {
-                listener.map(|listener| credentials.secure(listener).start(stop.clone()))
-            }
-            Attachment::Disk(disk) => {
-                control.disks = Some(disk.disks);
-                Some(disk.switchboard.attach(&path, disk.cut_off))
-            }
-        };
-        let control = Arc::new(control);
-        let metadata = Arc::new(LateMetadata::closed(STARTING));
-        let storage = Arc::new(LateStorage::closed(STARTING));
-        let clock = Arc::new(LateClock::own(world.clock.clone()));
-        let services = accepted.map(|accepted| {
-            let offers = Offers {
-                control: control.clone(),
-                metadata: metadata.clone(),
-                clock: clock.clone(),
-                storage: storage.clone(),
+    ) -> LocalBoxFuture<'a, Result<UnjoinedNode, StartError>> {
+        Box::pin(async move {
+            let credentials = match &attachment {
+                Attachment::Process(_) => {
+                    Credentials::derive(settings.cluster.endpoint.as_ref(), world).await?
+                }
+                Attachment::Disk(disk) => disk.credentials.clone(),
+                Attachment::Simulated(secret, ..) => Credentials::without_tls(secret.clone()),
             };
-            let (raft, serving) = node_network::offer(accepted, &network, offers, &stop);
-            Services { raft: Some(raft), serving, stop }
-        });
-        Ok(UnjoinedNode {
-            dir,
-            founding,
-            address_book,
-            network,
-            dial: others,
-            plain_calls,
-            control,
-            metadata,
-            clock,
-            storage,
-            services,
-            waiting,
+            let (settings, inner) = (settings.clone(), world.clone());
+            let (dir, founding, address_book) =
+                esker_env::spawn_blocking(move || on_disk(&settings, &inner)).await??;
+            let plain_calls = credentials.tls.as_ref().map(NodeTls::plain_calls).cloned().unwrap_or_default();
+            if dir.level() > FormatLevel::One {
+                plain_calls.end();
+            }
+            let path = dir.path().to_string_lossy().into_owned();
+            let connect = match &attachment {
+                Attachment::Process(_) => credentials.connect(),
+                Attachment::Simulated(_, connect, _) => connect.clone(),
+                Attachment::Disk(disk) => {
+                    disk.switchboard.connector(&path, credentials.connect(), disk.cut_off.clone())
+                }
+            };
+            let network = credentials.network(dir.node(), connect, world);
+            let others = Arc::new(Others(network.clone()));
+            let mut control = NodeControl::new(
+                founding.clone(),
+                address_book.clone(),
+                others.clone(),
+                waiting.clone(),
+                world.metric_history.clone(),
+            );
+            let stop = CancellationToken::new();
+            let accepted = match attachment {
+                Attachment::Simulated(.., accepted) => Some(accepted),
+                Attachment::Process(listener) => {
+                    listener.map(|listener| credentials.secure(listener).start(stop.clone()))
+                }
+                Attachment::Disk(disk) => {
+                    control.disks = Some(disk.disks);
+                    Some(disk.switchboard.attach(&path, disk.cut_off))
+                }
+            };
+            let control = Arc::new(control);
+            let metadata = Arc::new(LateMetadata::closed(STARTING));
+            let storage = Arc::new(LateStorage::closed(STARTING));
+            let clock = Arc::new(LateClock::own(world.clock.clone()));
+            let services = accepted.map(|accepted| {
+                let offers = Offers {
+                    control: control.clone(),
+                    metadata: metadata.clone(),
+                    clock: clock.clone(),
+                    storage: storage.clone(),
+                };
+                let (raft, serving) = node_network::offer(accepted, &network, offers, &stop);
+                Services { raft: Some(raft), serving, stop }
+            });
+            Ok(UnjoinedNode {
+                dir,
+                founding,
+                address_book,
+                network,
+                dial: others,
+                plain_calls,
+                control,
+                metadata,
+                clock,
+                storage,
+                services,
+                waiting,
+            })
         })
     }
 
@@ -161,20 +166,33 @@ impl UnjoinedNode {
     }
 
     /// Waits until the node belongs to a cluster.
-    pub async fn settle(&self, settings: &Settings, world: &World) -> Result<Settled, StartError> {
-        let others = Others(self.network.clone());
-        let beginning = &settings.cluster.beginning;
-        let suffice = |founders| crate::first_code::check(&settings.cluster, founders);
-        let claims = self.network.identity().cluster.claims().clone();
-        let veto = crate::store_record::veto(settings, &*world.disk);
-        let clearance = Clearance::new(&self.founding.own().peers, claims, veto);
-        let settled =
-            settle(&self.founding, beginning, &clearance, &suffice, &others, &*world.random, &self.waiting)
-                .await?;
-        if let Err(other) = self.network.identity().cluster.set(settled.cluster) {
-            unreachable!("the process belongs to {other}, and nobody else sets its cluster");
-        }
-        Ok(settled)
+    pub fn settle<'a>(
+        &'a self,
+        settings: &'a Settings,
+        world: &'a World,
+    ) -> LocalBoxFuture<'a, Result<Settled, StartError>> {
+        Box::pin(async move {
+            let others = Others(self.network.clone());
+            let beginning = &settings.cluster.beginning;
+            let suffice = |founders| crate::first_code::check(&settings.cluster, founders);
+            let claims = self.network.identity().cluster.claims().clone();
+            let veto = crate::store_record::veto(settings, &*world.disk);
+            let clearance = Clearance::new(&self.founding.own().peers, claims, veto);
+            let settled = settle(
+                &self.founding,
+                beginning,
+                &clearance,
+                &suffice,
+                &others,
+                &*world.random,
+                &self.waiting,
+            )
+            .await?;
+            if let Err(other) = self.network.identity().cluster.set(settled.cluster) {
+                unreachable!("the process belongs to {other}, and nobody else sets its cluster");
+            }
+            Ok(settled)
+        })
     }
 }
 

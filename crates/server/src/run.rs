@@ -327,7 +327,7 @@ impl Process<'_> {
                 starting,
                 started: ways.started.clone(),
             };
-            tokio::spawn(stand_in.run());
+            stand_in.spawn();
         }
         let new_keys = root::random_keys(&*world.random);
         let one =
