@@ -6,7 +6,7 @@ use crate::location::{LOCATION, Location};
 use crate::report::{Format, Report};
 use crate::{Error, terminal};
 use clap::Args;
-use esker_client::api::{AccountUsage, BucketQuota, BucketUsage, Held, HeldByKind};
+use esker_client::api::{AccountUsage, BucketQuota, BucketUsage, Call, Held, HeldByKind};
 use esker_client::{Client, Method, Request};
 use esker_s3::printable::printable;
 use futures::{StreamExt as _, stream};
@@ -177,9 +177,9 @@ pub(crate) async fn limit(client: &Client, bucket: &str, wanted: Wanted) -> Resu
 /// Limits an account, ends its limit, or shows it.
 pub(crate) async fn limit_account(client: &Client, account: &str, wanted: Wanted) -> Result<Report, Error> {
     let request = match wanted {
-        Wanted::Shown => Request::operator(Method::GET, "GetAccountQuota"),
-        Wanted::Bytes(limit) => Request::operator(Method::POST, "PutAccountQuota").query("bytes", limit),
-        Wanted::None => Request::operator(Method::POST, "PutAccountQuota").query("bytes", "none"),
+        Wanted::Shown => Call::GetAccountQuota.request(),
+        Wanted::Bytes(limit) => Call::PutAccountQuota.request().query("bytes", limit),
+        Wanted::None => Call::PutAccountQuota.request().query("bytes", "none"),
     };
     let usage: AccountUsage = client.json(request.query("account", account)).await?;
     let (held, quota) = (bytes(usage.bytes), usage.quota.map_or("none".to_owned(), bytes));

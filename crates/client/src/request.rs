@@ -65,11 +65,6 @@ impl Request {
         Request::new(method, format!("/{}/{}", encode(bucket), encode_path(key)))
     }
 
-    /// A request for an operator's action, such as `Status`.
-    pub fn operator(method: Method, action: &str) -> Request {
-        Request::new(method, format!("/_esker/{action}"))
-    }
-
     /// Adds a query parameter without a value, such as `versioning`.
     pub fn flag(mut self, name: &str) -> Request {
         self.target.push(if self.target.contains('?') { '&' } else { '?' });

@@ -1,27 +1,23 @@
 //! An account's quota. It is an operator's to set, so that an account's own administrator can't raise it.
 
 use crate::core::Core;
-use crate::operator::OperatorAction;
-use crate::reply::{Reply, json};
 use esker_client::api;
 use esker_index::command::PutAccountQuota;
 use esker_index::query::GetAccountUsage;
 use esker_objects::refusal::s3_error;
-use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{FormatLevel, GroupId};
+use esker_types::GroupId;
 use futures::future::join_all;
-use hyper::http::StatusCode;
 
-/// Sets the quota if the action is a change, and answers what the account holds and may hold.
-pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> Result<Reply, S3Error> {
-    let group = GroupId::DIRECTORY;
-    core.metadata.needs_level(group, FormatLevel::Four)?;
-    let given = Parameters::parse(query)?;
-    let owner = owner(core, given.get("account").unwrap_or_default()).await?;
+/// Sets the quota if `bytes` is given, and returns what the account holds and may hold.
+pub(crate) async fn answer(
+    core: &Core,
+    account: &str,
+    bytes: Option<&str>,
+) -> Result<api::AccountUsage, S3Error> {
+    let (group, owner) = (GroupId::DIRECTORY, owner(core, account).await?);
     let further = core.metadata.groups().await?.open().split_off(1);
-    if action.is_change() {
-        let text = given.get("bytes").unwrap_or_default();
+    if let Some(text) = bytes {
         let quota = (text != "none").then(|| text.parse()).transpose();
         let quota =
             quota.map_err(|_| S3Error::invalid_argument("bytes", text, "It must be a number, or none."))?;
@@ -35,13 +31,9 @@ pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> 
         further.iter().map(|group| core.metadata.ask(*group, GetAccountUsage { owner: owner.clone() }));
     for share in join_all(shares).await {
         // A change that was made is not reported as failed because some group is silent.
-        usage.bytes +=
-            share.map(|share| share.bytes).or_else(|error| action.is_change().then_some(0).ok_or(error))?;
+        usage.bytes += share.map(|share| share.bytes).or_else(|error| bytes.map(|_| 0).ok_or(error))?;
     }
-    Ok(json(
-        StatusCode::OK,
-        api::sorted(&api::AccountUsage { bytes: usage.bytes, quota: usage.quota }).to_string(),
-    ))
+    Ok(api::AccountUsage { bytes: usage.bytes, quota: usage.quota })
 }
 
 /// What buckets call the account with this id or name.

@@ -1,8 +1,6 @@
 //! `/_esker/Groups`: shows the Raft groups, sets their number, and assigns buckets to them (scale 1, 25).
 
 use crate::core::Core;
-use crate::operator::OperatorAction;
-use crate::reply::{Reply, json};
 use esker_client::api::cluster::groups as api;
 use esker_index::command::{AssignBucket, ChangeGroup, GroupChoice, SetGroupCount};
 use esker_index::outcome::Refusal;
@@ -10,36 +8,23 @@ use esker_index::query::{GetAssignment, GetDirectoryEntry, GetTopology, GroupLoa
 use esker_index::records::{GroupCount, GroupEntry, GroupPhase};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
-use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, GroupId, NodeId, NodeRole, NodeState};
+use esker_types::{BucketName, GroupId, NodeId, NodeRole, NodeState};
 use futures::future::join_all;
-use hyper::http::StatusCode;
 
-/// Makes the change, if the action is one, and answers with the groups. A question that names a `bucket` gets only its group.
-pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> Result<Reply, S3Error> {
-    core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
-    let (given, mut only) = (Query::parse(query)?, None);
-    if action.is_change() {
-        let value = |name| given.get(name).unwrap_or_default();
-        match value("action") {
-            "set" => set(core, value("count")).await?,
-            "assign" => assign(core, value("bucket"), value("to")).await?,
-            other => return Err(S3Error::invalid_argument("action", other, "It must be set or assign.")),
-        }
-    } else if let Some(bucket) = given.get("bucket") {
-        let entry =
-            core.metadata.ask(GroupId::DIRECTORY, GetDirectoryEntry { name: bucket_name(bucket)? }).await?;
-        only = Some(entry.ok_or_else(|| refused(format!("there is no bucket {bucket}")))?.group);
-    }
-    Ok(json(StatusCode::OK, serde_json::json!(show(core, only).await?).to_string()))
+/// All groups, or only that of a bucket.
+pub(crate) async fn list(core: &Core, bucket: Option<&str>) -> Result<api::Groups, S3Error> {
+    let Some(bucket) = bucket else { return show(core, None).await };
+    let entry =
+        core.metadata.ask(GroupId::DIRECTORY, GetDirectoryEntry { name: bucket_name(bucket)? }).await?;
+    show(core, Some(entry.ok_or_else(|| refused(format!("there is no bucket {bucket}")))?.group)).await
 }
 
 fn bucket_name(text: &str) -> Result<BucketName, S3Error> {
     BucketName::parse(text).map_err(|rule| refused(format!("{text:?} is not a valid bucket name: {rule}")))
 }
 
-async fn set(core: &Core, text: &str) -> Result<(), S3Error> {
+pub(crate) async fn set(core: &Core, text: &str) -> Result<(), S3Error> {
     let count: GroupCount = text
         .parse()
         .map_err(|_| S3Error::invalid_argument("count", text, "It must be auto, or a number from 1."))?;
@@ -63,7 +48,7 @@ async fn set(core: &Core, text: &str) -> Result<(), S3Error> {
         .map_err(s3_error)
 }
 
-async fn assign(core: &Core, bucket: &str, to: &str) -> Result<(), S3Error> {
+pub(crate) async fn assign(core: &Core, bucket: &str, to: &str) -> Result<(), S3Error> {
     let name = bucket_name(bucket)?;
     let choice = match (to, to.parse()) {
         ("any", _) => GroupChoice::Any,

@@ -1,8 +1,6 @@
 //! What `esker admin key` asks of a gateway, and the JSON that it gets.
 
 use crate::core::Core;
-use crate::reply::{Reply, json};
-use esker_access::Action;
 use esker_client::api::{KeyList, KeyStatus, KeyStep};
 use esker_iam::RingMark;
 use esker_index::command::{ChangeIdentities, StepEnd};
@@ -11,58 +9,24 @@ use esker_objects::identities::Changed;
 use esker_objects::refusal::s3_error;
 use esker_objects::walk::{List, Position};
 use esker_rpc::transport::NodeAddress;
-use esker_s3::request::query::Query as Parameters;
+use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{FormatLevel, GroupId, NodeId, NodeRole};
-use hyper::http::StatusCode;
+use esker_types::{GroupId, NodeId, NodeRole};
 
 /// How often an activation is tried while others change identities.
 const TRIES_MAX: usize = 10;
 
-/// A question or a command about the key ring. Only gateways answer them, since only they have the keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeyAction {
-    /// Answered by a [`KeyList`].
-    List,
-    /// Makes `key` the one for new objects. Answered by a [`KeyList`].
-    Activate,
-    /// Seals some envelopes with the active key: those of SSE-S3, or all of the key `from`. Answered by a `KeyStep`.
-    Rewrap,
-    /// Encrypts some of the unencrypted versions of `bucket`. Answered by a `KeyStep`.
-    EncryptBucket,
+fn required<'a>(given: &'a Query, name: &str) -> Result<&'a str, S3Error> {
+    given.get(name).ok_or_else(|| refused(format!("the parameter {name} is missing")))
 }
 
-impl KeyAction {
-    pub(crate) fn permission(self) -> Action {
-        match self {
-            KeyAction::List => Action::ListEncryptionKeys,
-            KeyAction::Activate => Action::ActivateEncryptionKey,
-            KeyAction::Rewrap => Action::RewrapEnvelopes,
-            KeyAction::EncryptBucket => Action::EncryptBucket,
-        }
+/// Where a step begins, unless it is the first.
+async fn position(core: &Core, given: &Query) -> Result<Option<Position>, S3Error> {
+    if !given.has("after") {
+        // The operator may have activated a key through another gateway a moment ago.
+        core.identities.has_changed_since(core.identities.latest().version()).await;
     }
-
-    /// Does it, and answers with JSON.
-    pub(crate) async fn answer(self, core: &Core, query: &str) -> Result<Reply, S3Error> {
-        core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four)?;
-        let given = Parameters::parse(query)?;
-        let required =
-            |name| given.get(name).ok_or_else(|| refused(format!("the parameter {name} is missing")));
-        let after = given.get("after").map(Position::parse).transpose()?;
-        if after.is_none() {
-            // The operator may have activated a key through another gateway a moment ago.
-            core.identities.has_changed_since(core.identities.latest().version()).await;
-        }
-        let text = match self {
-            KeyAction::List => serde_json::to_string(&list(core).await?),
-            KeyAction::Activate => serde_json::to_string(&activate(core, required("key")?).await?),
-            KeyAction::Rewrap => serde_json::to_string(&rewrap_step(core, given.get("from"), after).await?),
-            KeyAction::EncryptBucket => {
-                serde_json::to_string(&encrypt_step(core, required("bucket")?, after).await?)
-            }
-        };
-        text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
-    }
+    given.get("after").map(Position::parse).transpose()
 }
 
 fn refused(why: String) -> S3Error {
@@ -70,15 +34,16 @@ fn refused(why: String) -> S3Error {
 }
 
 /// A step for a terminal that carries the position, as below format level 5 and for released commands.
-async fn rewrap_step(core: &Core, from: Option<&str>, after: Option<Position>) -> Result<KeyStep, S3Error> {
-    let (planned, end) = core.plan_rewrap(from, after).await?;
+pub(crate) async fn rewrap_step(core: &Core, given: &Query) -> Result<KeyStep, S3Error> {
+    let (planned, end) = core.plan_rewrap(given.get("from"), position(core, given).await?).await?;
     let Some((group, rewrap)) = planned else { return Ok(key_step(0, end)) };
     let changed = rewrap.envelopes.len() as u64;
     core.metadata.propose(group, rewrap.into(), None).await.map_err(s3_error)?;
     Ok(key_step(changed, end))
 }
 
-async fn encrypt_step(core: &Core, bucket: &str, after: Option<Position>) -> Result<KeyStep, S3Error> {
+pub(crate) async fn encrypt_step(core: &Core, given: &Query) -> Result<KeyStep, S3Error> {
+    let (after, bucket) = (position(core, given).await?, required(given, "bucket")?);
     core.active_key().await?;
     let position = after.filter(|after| after.bucket == bucket);
     let position = position.unwrap_or_else(|| Position::start(bucket, List::Versions));
@@ -110,7 +75,7 @@ async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
     Ok((directory.version(), mark))
 }
 
-async fn list(core: &Core) -> Result<KeyList, S3Error> {
+pub(crate) async fn list(core: &Core) -> Result<KeyList, S3Error> {
     let (_, mark) = mark(core).await?;
     let mut counts = Vec::new();
     for group in core.metadata.groups().await?.open() {
@@ -125,7 +90,8 @@ async fn list(core: &Core) -> Result<KeyList, S3Error> {
     Ok(KeyList { active: mark.active().map(str::to_owned), keys: keys.collect() })
 }
 
-async fn activate(core: &Core, name: &str) -> Result<KeyList, S3Error> {
+pub(crate) async fn activate(core: &Core, given: &Query) -> Result<KeyList, S3Error> {
+    let name = required(given, "key")?;
     for _ in 0..TRIES_MAX {
         let (known, mut mark) = mark(core).await?;
         mark.activate(name).map_err(|error| refused(error.to_string()))?;

@@ -48,9 +48,8 @@ pub use gateway::{Components, Gateway, Listeners};
 pub use health::{
     Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,
 };
-pub use keys::{KeyAction, gateway_name};
+pub use keys::gateway_name;
 pub use oidc::CodeGrant;
-pub use operator::OperatorAction;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};
 pub use request_trace::{ACCESS_LOG, AuditSink};

@@ -4,22 +4,20 @@
 
 use crate::deliveries::Deliveries;
 use crate::mirrors::{self, Mirrors};
-use crate::request::{Filter, Steer, bucket_name, json, no_such_job, required, visible};
+use crate::request::{Filter, Steer, bucket_name, no_such_job, required, visible};
 use crate::stored::StoredJobs;
 use crate::{batch, cluster_jobs, import, targets, undo};
-use esker_access::Action;
 use esker_client::api::jobs::{DELIVERY, Job, JobPage, JobStatus, REPLICATION};
 use esker_client::api::mirrors::MIRROR;
+use esker_client::api::{Area, Call};
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
 use esker_objects::jobs::JobApi;
 use esker_objects::observer::audited;
 use esker_s3::request::query::Query;
-use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
 use futures::future::BoxFuture;
-use http::Method;
 use std::sync::Arc;
 
 /// Starts, lists and steers jobs for users.
@@ -35,60 +33,16 @@ impl JobApi for UserJobs {
     fn answer<'a>(
         &'a self,
         sender: &'a Sender<'a>,
-        method: &'a Method,
-        query: &'a str,
+        call: Call,
+        given: &'a Query,
         body: &'a [u8],
     ) -> BoxFuture<'a, Result<String, S3Error>> {
-        Box::pin(async move {
-            let given = Query::parse(query)?;
-            let action = required(&given, "action")?;
-            let steer = match (method.as_str(), action) {
-                ("GET", "list") => return json(&self.list(sender, &given).await?),
-                ("GET", "show") => return json(&self.show(sender, required(&given, "id")?).await?),
-                ("GET", "origin") => {
-                    sender.may_operate(Action::Import)?;
-                    let bucket = bucket_name(required(&given, "bucket")?)?;
-                    return json(&import::status(&self.objects, &bucket).await?.1);
-                }
-                ("POST", "start") => {
-                    return json(&self.start(sender, required(&given, "kind")?, &given, body).await?);
-                }
-                ("POST", "pause") => Steer::Pause,
-                ("POST", "resume") => Steer::Resume,
-                ("POST", "cancel") => Steer::Cancel,
-                _ => {
-                    let message = "The action must be list, show or origin with GET, or start, pause, resume or cancel with POST.";
-                    return Err(S3Error::invalid_argument("action", action, message));
-                }
-            };
-            refuse_others(&given, &["action", "id"])?;
-            json(&self.steer(sender, required(&given, "id")?, action, steer).await?)
-        })
-    }
-
-    fn answer_targets<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        method: &'a Method,
-        query: &'a str,
-        body: &'a [u8],
-    ) -> BoxFuture<'a, Result<String, S3Error>> {
-        Box::pin(targets::answer(
-            targets::Context { objects: &self.objects, deliveries: &self.deliveries },
-            sender,
-            method,
-            query,
-            body,
-        ))
-    }
-
-    fn answer_mirrors<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        method: &'a Method,
-        query: &'a str,
-    ) -> BoxFuture<'a, Result<String, S3Error>> {
-        Box::pin(mirrors::api::answer(&self.mirrors, sender, method, query))
+        let context = targets::Context { objects: &self.objects, deliveries: &self.deliveries };
+        match call.row().area {
+            Area::Targets => Box::pin(targets::answer(context, call, given, body)),
+            Area::Mirrors => Box::pin(mirrors::api::answer(&self.mirrors, sender, call, given)),
+            _ => Box::pin(self.answer_jobs(sender, call, given, body)),
+        }
     }
 
     fn check_destination<'a>(
@@ -101,6 +55,34 @@ impl JobApi for UserJobs {
 }
 
 impl UserJobs {
+    async fn answer_jobs(
+        &self,
+        sender: &Sender<'_>,
+        call: Call,
+        given: &Query,
+        body: &[u8],
+    ) -> Result<String, S3Error> {
+        let id = || required(given, "id");
+        let job = match call {
+            Call::ListJobs => return call.reply(&self.list(sender, given).await?),
+            Call::ImportOrigin => {
+                let bucket = bucket_name(required(given, "bucket")?)?;
+                return call.reply(&import::status(&self.objects, &bucket).await?.1);
+            }
+            Call::ShowJob => self.show(sender, id()?).await?,
+            Call::PauseJob => self.steer(sender, id()?, Steer::Pause).await?,
+            Call::ResumeJob => self.steer(sender, id()?, Steer::Resume).await?,
+            Call::CancelJob => self.steer(sender, id()?, Steer::Cancel).await?,
+            _ => {
+                let job = self.stored.start(sender, call, given, body).await?;
+                let source = job.parameters.get("source").map(|it| format!(" from {it}")).unwrap_or_default();
+                audited(|notes| notes.resource = Some(format!("start {} {}{source}", job.id, job.subject())));
+                job
+            }
+        };
+        call.reply(&job)
+    }
+
     async fn list(&self, sender: &Sender<'_>, given: &Query) -> Result<JobPage, S3Error> {
         let (objects, after) = (&*self.objects, given.get("after"));
         let bucket = given.get("bucket").map(bucket_name).transpose()?;
@@ -137,26 +119,7 @@ impl UserJobs {
         visible(job)?.flatten().ok_or_else(no_such_job)
     }
 
-    /// Starts a stored job that acts as the sender. `given` has the kind's parameters, and `body` an import's.
-    ///
-    /// # Errors
-    /// The kind's refusals; `NotImplemented` below format level 5; `OperationAborted` if there are too many jobs.
-    pub async fn start(
-        &self,
-        sender: &Sender<'_>,
-        kind: &str,
-        given: &Query,
-        body: &[u8],
-    ) -> Result<Job, S3Error> {
-        audited(|notes| notes.resource = Some(format!("start {kind}")));
-        let job = self.stored.start(sender, kind, given, body).await?;
-        let source = job.parameters.get("source").map(|source| format!(" from {source}")).unwrap_or_default();
-        audited(|notes| notes.resource = Some(format!("start {} {}{source}", job.id, job.subject())));
-        Ok(job)
-    }
-
-    async fn steer(&self, sender: &Sender<'_>, id: &str, action: &str, steer: Steer) -> Result<Job, S3Error> {
-        audited(|notes| notes.resource = Some(format!("{action} {id}")));
+    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<Job, S3Error> {
         let job = self.show(sender, id).await?;
         let has_state = matches!(
             (steer, job.state),

@@ -93,7 +93,3 @@ pub(crate) fn actions(state: JobStatus) -> Vec<String> {
         _ => Vec::new(),
     }
 }
-
-pub(crate) fn json(reply: &impl serde::Serialize) -> Result<String, S3Error> {
-    serde_json::to_string(reply).map_err(|_| ErrorCode::InternalError.into())
-}

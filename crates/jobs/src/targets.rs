@@ -1,8 +1,9 @@
 //! `/_esker/Targets`: operators list, add, test and remove targets, and skip their events (changes 10, 11).
 
 use crate::deliveries::Deliveries;
-use crate::request::{bucket_name, flag, json, required};
-use esker_access::{AccountId, Action};
+use crate::request::{bucket_name, flag, required};
+use esker_access::AccountId;
+use esker_client::api::Call;
 use esker_client::api::targets::{
     Delivery, DeliveryState, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList,
 };
@@ -10,15 +11,12 @@ use esker_index::command::TargetChange;
 use esker_index::query::DeliveryStatus;
 use esker_index::records::{DeliveryRecord, ExternalTarget, TargetKind, TargetRecord};
 use esker_objects::Objects;
-use esker_objects::authorize::Sender;
 use esker_objects::observer::audited;
 use esker_objects::targets::target_id;
 use esker_s3::notification::is_target_name;
 use esker_s3::request::query::Query;
-use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
-use http::Method;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -32,43 +30,28 @@ pub(crate) struct Context<'a> {
 /// Returns the JSON reply: a list, or the target as it is after the action.
 pub(crate) async fn answer(
     cx: Context<'_>,
-    sender: &Sender<'_>,
-    method: &Method,
-    query: &str,
+    call: Call,
+    given: &Query,
     body: &[u8],
 ) -> Result<String, S3Error> {
-    let given = Query::parse(query)?;
-    let action = required(&given, "action")?;
-    let name = given.get("name").filter(|name| is_target_name(name)).unwrap_or_default();
-    audited(|notes| notes.resource = Some(format!("{action} {name}").trim_end().to_owned()));
-    sender.may_operate(Action::ManageTargets)?;
-    let parameters: &[&str] = match (method.as_str(), action) {
-        ("GET", "list") | ("POST", "add" | "test") => &["action", "name", "account"],
-        ("POST", "remove") => &["action", "name", "account", "with-messages"],
-        ("POST", "skip") => &["action", "name", "account", "bucket", "all"],
-        _ => {
-            let message = "The action must be list with GET, or add, test, skip or remove with POST.";
-            return Err(S3Error::invalid_argument("action", action, message));
-        }
-    };
-    // A misspelt `account` would otherwise mean the first account's target.
-    refuse_others(&given, parameters)?;
-    if action == "list" {
-        return json(&TargetList { targets: list(cx, &given).await? });
+    if call == Call::ListTargets {
+        return call.reply(&TargetList { targets: list(cx, given).await? });
     }
-    let id = named(cx.objects, &given).await?;
+    let id = named(cx.objects, given).await?;
+    let action = required(given, "action")?;
     audited(|notes| notes.resource = Some(format!("{action} {id}")));
     let mut skipped = None;
-    match action {
-        "add" => add(cx, &id, body).await?,
-        "test" if is_store(cx.objects.target(&id).await?.as_ref()) => {
+    match call {
+        Call::AddTarget => add(cx, &id, body).await?,
+        Call::TestTarget if is_store(cx.objects.target(&id).await?.as_ref()) => {
             cx.deliveries.check_store(&id, None).await?;
         }
-        "test" => cx.deliveries.test(&id).await?,
-        "skip" => skipped = skip(cx, &id, &given).await?,
-        _ => remove(cx.objects, &id, flag(&given, "with-messages")?).await?,
+        Call::TestTarget => cx.deliveries.test(&id).await?,
+        Call::SkipEvents => skipped = skip(cx, &id, given).await?,
+        Call::RemoveTarget => remove(cx.objects, &id, flag(given, "with-messages")?).await?,
+        _ => return Err(ErrorCode::InternalError.into()),
     }
-    json(&Target { skipped, ..show(cx, &id).await? })
+    call.reply(&Target { skipped, ..show(cx, &id).await? })
 }
 
 /// The id of the target that a request names.

@@ -1,38 +1,22 @@
 //! What a gateway and the job runner offer each other, so that neither depends on the other.
 
 use crate::authorize::{Creator, Sender};
+use esker_client::api::Call;
+use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, ObjectKey, Timestamp, VersionId};
 use futures::future::BoxFuture;
-use http::Method;
 
 /// Answers `/_esker/Jobs`, `/_esker/Targets` and `/_esker/Mirrors`.
 pub trait JobApi: Send + Sync {
-    /// Returns the JSON reply. The sender is authenticated, but not yet authorized for anything. `body` is covered by the
+    /// Returns the JSON reply. The dispatcher has checked everything that the call's row declares. `body` is covered by the
     /// signature; it may hold another store's keys, and must never be logged.
     fn answer<'a>(
         &'a self,
         sender: &'a Sender<'a>,
-        method: &'a Method,
-        query: &'a str,
+        call: Call,
+        given: &'a Query,
         body: &'a [u8],
-    ) -> BoxFuture<'a, Result<String, S3Error>>;
-
-    /// The same for `/_esker/Targets`, whose body may hold a target's secret.
-    fn answer_targets<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        method: &'a Method,
-        query: &'a str,
-        body: &'a [u8],
-    ) -> BoxFuture<'a, Result<String, S3Error>>;
-
-    /// The same for `/_esker/Mirrors`.
-    fn answer_mirrors<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        method: &'a Method,
-        query: &'a str,
     ) -> BoxFuture<'a, Result<String, S3Error>>;
 
     /// Checks that the target with this id accepts objects for a bucket. The caller has authorized that.

@@ -10,11 +10,11 @@ use clap::Args;
 use esker_backup::Error;
 use esker_cli::format::counted;
 use esker_cli::{ConnectionArgs, Format, FormatArgs, Report, terminal};
+use esker_client::api::Call;
 use esker_index::backup::{Inventory, LossFinder};
 use esker_index::keys;
 use esker_rpc::LossStep;
 use esker_types::{BlobId, GroupId, blobs_of};
-use hyper::Method;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -136,7 +136,8 @@ async fn check(
             return Ok(lost);
         }
         let names = batch.iter().map(name).collect::<Vec<_>>().join("_");
-        let reply = cluster.ask(Method::POST, &format!("AcceptDataLoss?step={step}&blobs={names}")).await?;
+        let reply =
+            cluster.ask(Call::AcceptDataLoss.request().query("step", step).query("blobs", names)).await?;
         if reply.len() != batch.len() {
             return Err(Error::Source("the endpoint is not an Esker node".to_owned()));
         }

@@ -14,7 +14,8 @@ use esker_backup::{
     Purpose, Repository, Row,
 };
 use esker_cli::{ConnectionArgs, FormatArgs};
-use esker_client::{Client, Method, Policy, Request};
+use esker_client::api::Call;
+use esker_client::{Client, Policy, Request};
 use esker_env::{OsRandom, Random as _};
 use esker_index::clock::is_far_ahead;
 use esker_index::command::HoldGarbage;
@@ -207,7 +208,7 @@ impl Cluster {
         &self,
         mut take: impl AsyncFnMut(GroupId, Vec<Row>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let reply = self.client.open(self.skipping(Request::operator(Method::GET, "ReadBackup"))).await;
+        let reply = self.client.open(self.skipping(Call::ReadBackup.request())).await;
         let reply = reply.map_err(|error| Error::Source(describe(&self.client, &error)))?;
         let (mut download, mut frames) = (ReadAhead::new(reply.into_body()), FrameReader::default());
         let stopped = |reason: &str| {
@@ -231,8 +232,7 @@ impl Cluster {
     }
 
     async fn hold_step(&self, step: &str) -> Result<Bytes, esker_client::Error> {
-        let request =
-            Request::operator(Method::POST, "HoldBackup").query("step", step).query("holder", self.holder);
+        let request = Call::HoldBackup.request().query("step", step).query("holder", self.holder);
         Ok(self.client.send(self.skipping(request).repeatable()).await?.into_body())
     }
 
@@ -267,9 +267,8 @@ impl Cluster {
     }
 
     /// Makes a request that is safe to repeat.
-    pub(super) async fn ask(&self, method: Method, action: &str) -> Result<Bytes, Error> {
-        let request = Request::operator(method, action).repeatable().reply_limit(FILE_BYTES_MAX);
-        let reply = self.client.send(request).await;
+    pub(super) async fn ask(&self, request: Request) -> Result<Bytes, Error> {
+        let reply = self.client.send(request.repeatable().reply_limit(FILE_BYTES_MAX)).await;
         Ok(reply.map_err(|error| Error::Source(describe(&self.client, &error)))?.into_body())
     }
 }
@@ -278,8 +277,8 @@ impl Cluster {
 impl BlobSource for Cluster {
     async fn blob(&self, blob: BlobId, length: u64) -> Result<Option<Bytes>, Error> {
         let (data, chunk) = (u128::from_be_bytes(*blob.data.as_bytes()), blob.chunk);
-        let sent =
-            self.ask(Method::GET, &format!("ReadBackup?data={data}&chunk={chunk}&length={length}")).await?;
+        let request = Call::ReadBackup.request().query("data", data).query("chunk", chunk);
+        let sent = self.ask(request.query("length", length)).await?;
         Ok(Some(wire::decode_blob(blob, &sent)?).filter(|bytes| !bytes.is_empty()))
     }
 }

@@ -1,19 +1,19 @@
 //! `esker admin groups`, and `esker admin cluster set --groups`.
 
 use super::read;
-use super::s3_port::{S3Port, command, question};
+use super::s3_port::{S3Port, command};
 use crate::format::{align_right, bytes, table};
 use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, terminal};
 use clap::{Args, Subcommand};
 use esker_client::Request;
+use esker_client::api::Call;
 use esker_client::api::cluster::groups::{Group, Groups, State};
 use std::num::NonZeroU16;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const ROUTE: &str = "Groups";
 const POLL: Duration = Duration::from_millis(250);
 /// How long new groups are awaited. Founding one takes about two seconds.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -60,8 +60,8 @@ fn target(text: &str) -> Result<String, &'static str> {
 
 pub(super) async fn run(port: &S3Port, args: GroupsArgs) -> Result<Report, Error> {
     let request = match args.command {
-        None => question(ROUTE),
-        Some(GroupsCommand::Show { bucket }) => question(ROUTE).query("bucket", &bucket),
+        None => Call::ListGroups.request(),
+        Some(GroupsCommand::Show { bucket }) => Call::ListGroups.request().query("bucket", &bucket),
         Some(GroupsCommand::Assign { bucket, to, .. }) => return assign(port, bucket, to).await,
     };
     let groups = ask(port, request).await?;
@@ -69,7 +69,7 @@ pub(super) async fn run(port: &S3Port, args: GroupsArgs) -> Result<Report, Error
 }
 
 async fn assign(port: &S3Port, bucket: String, to: Option<String>) -> Result<Report, Error> {
-    let request = command(ROUTE).query("action", "assign").query("bucket", &bucket);
+    let request = command(Call::AssignBucket).query("bucket", &bucket);
     let groups = ask(port, request.query("to", to.as_deref().unwrap_or("any")).repeatable()).await?;
     let assigned = |groups: &Groups| {
         groups.groups.iter().find(|it| it.assigned.contains(&bucket)).map(|it| (it.group, it.state))
@@ -95,7 +95,7 @@ async fn assign(port: &S3Port, bucket: String, to: Option<String>) -> Result<Rep
 }
 
 pub(super) async fn set(port: &S3Port, count: &str) -> Result<Report, Error> {
-    let groups = ask(port, command(ROUTE).query("action", "set").query("count", count).repeatable()).await?;
+    let groups = ask(port, command(Call::SetGroupCount).query("count", count).repeatable()).await?;
     let wanted = count.parse().ok().filter(|wanted| *wanted > 1).unwrap_or(0);
     let takes_buckets =
         |it: &&Group| it.group > 0 && !it.reserved && !matches!(it.state, State::Founding | State::Abandoned);
@@ -121,7 +121,7 @@ async fn wait(port: &S3Port, mut groups: Groups, is_done: impl Fn(&Groups) -> bo
     while !is_done(&groups) && began.elapsed() < PATIENCE {
         sleep(POLL).await;
         // The change is made, even if this user may not list the groups.
-        let Ok(newer) = ask(port, question(ROUTE)).await else { break };
+        let Ok(newer) = ask(port, Call::ListGroups.request()).await else { break };
         groups = newer;
     }
     groups

@@ -1,6 +1,6 @@
 //! `esker admin key`: the keys that encrypt stored data.
 
-use super::s3_port::{self, S3Port, question};
+use super::s3_port::{self, S3Port};
 use super::{ClusterAccess, read, with_admin_code};
 use crate::format::table;
 use crate::location::whole_bucket;
@@ -9,7 +9,7 @@ use crate::{Error, job, terminal};
 use clap::Subcommand;
 use esker_client::Request;
 use esker_client::api::jobs::Job;
-use esker_client::api::{KeyList, KeyStatus, KeyStep};
+use esker_client::api::{Call, KeyList, KeyStatus, KeyStep};
 use esker_env::{OsRandom, Random as _};
 use esker_s3::printable::printable;
 use esker_seal::{CipherKey, KeyRing};
@@ -80,13 +80,15 @@ async fn carry_out(port: &S3Port, command: KeyCommand) -> Result<Report, Error> 
     let changed = match command {
         KeyCommand::New { .. } | KeyCommand::List => None,
         KeyCommand::Activate { name } => {
-            let answer = port.send(s3_port::command("ActivateEncryptionKey").query("key", name)).await;
+            let answer = port.send(s3_port::command(Call::ActivateEncryptionKey).query("key", name)).await;
             read::<KeyList>(&port.0.endpoint(), answer).map(|_| None)?
         }
         KeyCommand::Rewrap { from, detach } => {
             let given: Vec<_> = from.iter().map(|key| ("from", key.as_str())).collect();
             let step = || {
-                s3_port::command("RewrapEnvelopes").query_some("from", from.as_ref()).timeout(REWRAP_LIMIT)
+                s3_port::command(Call::RewrapEnvelopes)
+                    .query_some("from", from.as_ref())
+                    .timeout(REWRAP_LIMIT)
             };
             match job::start(&port.0, "rewrap", &given, detach).await? {
                 Some(job) if detach => return Ok(job::detached(&job)),
@@ -95,7 +97,8 @@ async fn carry_out(port: &S3Port, command: KeyCommand) -> Result<Report, Error> 
             }
         }
         KeyCommand::Encrypt { bucket, detach } => {
-            let step = || s3_port::command("EncryptBucket").query("bucket", &bucket).timeout(ENCRYPT_LIMIT);
+            let step =
+                || s3_port::command(Call::EncryptBucket).query("bucket", &bucket).timeout(ENCRYPT_LIMIT);
             // New versions are encrypted anyway, so a second job would only repeat the first one.
             let job = match job::join(&port.0, "encrypt", &bucket).await? {
                 None => job::start(&port.0, "encrypt", &[("bucket", &bucket)], detach).await?,
@@ -108,8 +111,10 @@ async fn carry_out(port: &S3Port, command: KeyCommand) -> Result<Report, Error> 
             }
         }
     };
-    let ring =
-        Ring { changed, list: read(&port.0.endpoint(), port.send(question("ListEncryptionKeys")).await)? };
+    let ring = Ring {
+        changed,
+        list: read(&port.0.endpoint(), port.send(Call::ListEncryptionKeys.request()).await)?,
+    };
     Ok(Report::indented(ring.text(), &ring))
 }
 

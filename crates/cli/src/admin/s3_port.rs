@@ -2,7 +2,8 @@
 
 use crate::error::{NOT_S3, is_not_s3};
 use async_trait::async_trait;
-use esker_client::{Client, Method, Refusal, Request, StatusCode};
+use esker_client::api::Call;
+use esker_client::{Client, Refusal, Request, StatusCode};
 use esker_rpc::{
     AdminApi, AdminRequest, ControlError, DataLoss, DisksRequest, RootKeysRequest, SettingsChange,
 };
@@ -14,12 +15,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 /// Asks a node by its S3 port.
 pub(super) struct S3Port(pub(super) Client);
 
-pub(super) fn question(action: &str) -> Request {
-    Request::operator(Method::GET, action)
-}
-
-pub(super) fn command(action: &str) -> Request {
-    Request::operator(Method::POST, action).timeout(COMMAND_TIMEOUT)
+pub(super) fn command(call: Call) -> Request {
+    call.request().timeout(COMMAND_TIMEOUT)
 }
 
 impl S3Port {
@@ -55,27 +52,25 @@ impl AdminApi for S3Port {
     async fn operate(&self, request: AdminRequest) -> Result<String, ControlError> {
         use AdminRequest::*;
         let request = match request {
-            Status => question("Status"),
-            Add(address) => command("AddNode").query("address", address),
-            Drain(node) => command("DrainNode").query("node", node),
-            Undrain(node) => command("UndrainNode").query("node", node),
-            Remove(node) => command("RemoveNode").query("node", node),
-            Replace(old, new, loss) => command("ReplaceNode")
+            Status => Call::Status.request(),
+            Add(address) => command(Call::AddNode).query("address", address),
+            Drain(node) => command(Call::DrainNode).query("node", node),
+            Undrain(node) => command(Call::UndrainNode).query("node", node),
+            Remove(node) => command(Call::RemoveNode).query("node", node),
+            Replace(old, new, loss) => command(Call::ReplaceNode)
                 .query("node", old)
                 .query_some("with", new)
                 .query_some("accept_data_loss", (loss == DataLoss::Accepted).then_some(true)),
             ChangeSettings(SettingsChange { replicas, voters }) => {
-                command("ChangeSettings").query_some("replicas", replicas).query_some("voters", voters)
+                command(Call::ChangeSettings).query_some("replicas", replicas).query_some("voters", voters)
             }
-            UpgradeStatus => question("UpgradeStatus"),
-            FinishUpgrade => command("FinishUpgrade"),
-            ReplaceIdentityKey => command("ReplaceIdentityKey"),
-            RootKeys(RootKeysRequest::Show) => question("ListRootKeys"),
-            RootKeys(RootKeysRequest::Retire(key)) => command("RetireRootKey").query("key", key),
-            RootKeys(RootKeysRequest::Reset) => command("ResetRootKeys"),
-            Disks(DisksRequest::Replace(address)) => {
-                command("Disks").query("action", "replace").query("disk", address)
-            }
+            UpgradeStatus => Call::UpgradeStatus.request(),
+            FinishUpgrade => command(Call::FinishUpgrade),
+            ReplaceIdentityKey => command(Call::ReplaceIdentityKey),
+            RootKeys(RootKeysRequest::Show) => Call::ListRootKeys.request(),
+            RootKeys(RootKeysRequest::Retire(key)) => command(Call::RetireRootKey).query("key", key),
+            RootKeys(RootKeysRequest::Reset) => command(Call::ResetRootKeys),
+            Disks(DisksRequest::Replace(address)) => command(Call::ReplaceDisk).query("disk", address),
             other => return Err(ControlError::Refused(format!("{other:?} has only one port"))),
         };
         self.send(request).await

@@ -1,7 +1,8 @@
 //! Starting the jobs of `esker import`, and asking how far a bucket has come.
 
+use super::Call;
 use super::jobs::{Job, request};
-use crate::{Client, Error, Method};
+use crate::{Client, Error};
 use serde::{Deserialize, Serialize};
 
 /// The kind of job that creates a bucket, or catches up with its source.
@@ -89,12 +90,12 @@ pub struct ImportStatus {
 impl Client {
     /// Starts a job of the kind [`COPY`], [`VERIFY`] or [`FINISH`], in place of the bucket's unfinished one.
     pub async fn start_import(&self, kind: &str, bucket: &str, import: &ImportRequest) -> Result<Job, Error> {
-        let start = request(Method::POST, "start").query("kind", kind).query("bucket", bucket);
+        let start = request("kind", kind)?.query("bucket", bucket);
         self.job_call(start.body(serde_json::json!(import).to_string())).await
     }
 
     /// Where a bucket came from. It needs `esker:Import`.
     pub async fn import_status(&self, bucket: &str) -> Result<ImportStatus, Error> {
-        self.job_call(request(Method::GET, "origin").query("bucket", bucket)).await
+        self.job_call(Call::ImportOrigin.request().query("bucket", bucket)).await
     }
 }

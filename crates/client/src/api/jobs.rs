@@ -1,7 +1,8 @@
 //! `/_esker/Jobs`: the jobs of every kind.
 
 use super::cluster::erasure::REPAIRED;
-use crate::{Client, Error, Method, Refusal, Request};
+use super::{Area, Call, ROWS};
+use crate::{Client, Error, Refusal, Request};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -168,8 +169,10 @@ impl JobPage {
     }
 }
 
-pub(super) fn request(method: Method, action: &str) -> Request {
-    Request::operator(method, "Jobs").query("action", action)
+/// The request for an action or a kind that the caller has by name.
+pub(super) fn request(selector: &str, name: &str) -> Result<Request, Error> {
+    let row = ROWS.iter().find(|row| row.area == Area::Jobs && row.selector(selector) == Some(name));
+    row.map(|row| row.call.request()).ok_or_else(|| Error::Config(format!("jobs have no {selector} {name}")))
 }
 
 impl Client {
@@ -201,24 +204,24 @@ impl Client {
         with_ended: bool,
         after: Option<&str>,
     ) -> Result<JobPage, Error> {
-        let request = request(Method::GET, "list").query_some("bucket", bucket).query("ended", with_ended);
+        let request = Call::ListJobs.request().query_some("bucket", bucket).query("ended", with_ended);
         self.job_call(request.query_some("after", after)).await
     }
 
     /// One job.
     pub async fn job(&self, id: &str) -> Result<Job, Error> {
-        self.job_call(request(Method::GET, "show").query("id", id)).await
+        self.job_call(Call::ShowJob.request().query("id", id)).await
     }
 
     /// Starts a job of the kind `encrypt`, `rewrap`, `empty` or `verify`.
     pub async fn start_job(&self, kind: &str, parameters: &[(&str, &str)]) -> Result<Job, Error> {
-        let start = request(Method::POST, "start").query("kind", kind);
+        let start = request("kind", kind)?;
         self.job_call(parameters.iter().fold(start, |start, (name, value)| start.query(name, value))).await
     }
 
     /// Carries out one of a job's [`actions`](Job::actions).
     pub async fn steer_job(&self, id: &str, action: &str) -> Result<Job, Error> {
-        self.job_call(request(Method::POST, action).query("id", id).repeatable()).await
+        self.job_call(request("action", action)?.query("id", id).repeatable()).await
     }
 }
 

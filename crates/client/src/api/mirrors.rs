@@ -1,7 +1,7 @@
 //! `/_esker/Mirrors`: buckets that follow a bucket of another cluster (changes 15 to 27).
 
-use super::Held;
-use crate::{Client, Error, Method, Request};
+use super::{Call, Held};
+use crate::{Client, Error, Request};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -188,12 +188,8 @@ impl MirrorOptions {
     }
 }
 
-fn request(method: Method, action: &str) -> Request {
-    Request::operator(method, "Mirrors").query("action", action)
-}
-
-fn change(action: &str, bucket: &str) -> Request {
-    request(Method::POST, action).query("bucket", bucket).timeout(TIMEOUT)
+fn change(call: Call, bucket: &str) -> Request {
+    call.request().query("bucket", bucket).timeout(TIMEOUT)
 }
 
 impl Client {
@@ -203,17 +199,17 @@ impl Client {
 
     /// The buckets that follow a source.
     pub async fn mirrors(&self) -> Result<MirrorList, Error> {
-        self.mirror_call(request(Method::GET, "list")).await
+        self.mirror_call(Call::ListMirrors.request()).await
     }
 
     /// A bucket that is or was a mirror.
     pub async fn mirror(&self, bucket: &str) -> Result<Mirror, Error> {
-        self.mirror_call(request(Method::GET, "show").query("bucket", bucket)).await
+        self.mirror_call(Call::ShowMirror.request().query("bucket", bucket)).await
     }
 
     /// The buckets that a target's key may mirror.
     pub async fn mirror_sources(&self, target: &str) -> Result<SourceBuckets, Error> {
-        self.mirror_call(request(Method::GET, "sources").query("target", target).timeout(TIMEOUT)).await
+        self.mirror_call(Call::ListSources.request().query("target", target).timeout(TIMEOUT)).await
     }
 
     /// Creates a bucket that mirrors the bucket `of` at a target.
@@ -224,33 +220,37 @@ impl Client {
         of: &str,
         options: MirrorOptions,
     ) -> Result<Mirror, Error> {
-        self.mirror_call(options.add_to(change("add", bucket).query("target", target).query("of", of))).await
+        self.mirror_call(
+            options.add_to(change(Call::AddMirror, bucket).query("target", target).query("of", of)),
+        )
+        .await
     }
 
     /// Changes a mirror.
     pub async fn set_mirror(&self, bucket: &str, options: MirrorOptions) -> Result<Mirror, Error> {
-        self.mirror_call(options.add_to(change("set", bucket)).repeatable()).await
+        self.mirror_call(options.add_to(change(Call::SetMirror, bucket)).repeatable()).await
     }
 
     /// Stops the writes to a bucket, which then follows its mirror `of`. Without a target, it is the cluster's only store.
     pub async fn demote(&self, bucket: &str, target: Option<&str>, of: &Mirror) -> Result<Mirror, Error> {
-        let request = change("demote", bucket).query_some("target", target).query("of", &of.bucket);
+        let request = change(Call::Demote, bucket).query_some("target", target).query("of", &of.bucket);
         self.mirror_call(request.query_some("reader", of.reader.as_deref()).repeatable()).await
     }
 
     /// Opens a mirror for writes: once it has all changes of a demoted source, or with `force` at once.
     pub async fn promote(&self, bucket: &str, force: bool, with_settings: bool) -> Result<Mirror, Error> {
-        let request = change("promote", bucket).query("force", force).query("with-settings", with_settings);
+        let request =
+            change(Call::Promote, bucket).query("force", force).query("with-settings", with_settings);
         self.mirror_call(request.repeatable()).await
     }
 
     /// Ends a bucket's warnings.
     pub async fn dismiss_mirror_warnings(&self, bucket: &str) -> Result<Dismissed, Error> {
-        self.mirror_call(change("dismiss", bucket)).await
+        self.mirror_call(change(Call::DismissWarnings, bucket)).await
     }
 
     /// Deletes a mirror that is still filling. Returns what it was.
     pub async fn discard_mirror(&self, bucket: &str) -> Result<Mirror, Error> {
-        self.mirror_call(change("discard", bucket)).await
+        self.mirror_call(change(Call::DiscardMirror, bucket)).await
     }
 }

@@ -1,4 +1,5 @@
-//! Esker's own JSON replies. The gateway writes these types, and commands and the console read them.
+//! Esker's own API: its calls ([`ROWS`]) and its JSON replies.
+//! The gateway writes these types, and commands and the console read them.
 //!
 //! Members are only ever added, and one that an earlier release does not send needs `#[serde(default)]`. Commands print the
 //! fields in the order of their declaration. The gateway sends the replies that are marked *sorted* through [`sorted`], as
@@ -11,7 +12,9 @@ pub mod jobs;
 mod keys;
 pub mod mirrors;
 mod past;
+mod row;
 pub mod snapshots;
+mod table;
 pub mod targets;
 mod time;
 mod undo;
@@ -19,6 +22,8 @@ mod usage;
 
 pub use keys::{KeyList, KeyStatus, KeyStep};
 pub use past::{Diff, Difference, History, LifecycleState, Timeline, TimelineStep, Version};
+pub use row::{Area, Input, Permission, Row};
+pub use table::{Call, ROWS};
 pub use time::{Second, Time};
 pub use undo::{Effect, Hold, Holds, JobState, Skipped, SkippedPage, UndoJob, UndoJobs, UndoStep};
 pub use usage::{AccountUsage, BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};

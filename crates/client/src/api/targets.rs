@@ -1,6 +1,7 @@
 //! `/_esker/Targets`: the destinations of bucket notifications (changes 11).
 
-use crate::{Client, Error, Method, Request};
+use super::Call;
+use crate::{Client, Error, Request};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -130,13 +131,9 @@ pub struct TargetName<'a> {
 }
 
 impl TargetName<'_> {
-    fn request(self, method: Method, action: &str) -> Request {
-        request(method, action).query("name", self.name).query_some("account", self.account)
+    fn request(self, call: Call) -> Request {
+        call.request().query("name", self.name).query_some("account", self.account)
     }
-}
-
-fn request(method: Method, action: &str) -> Request {
-    Request::operator(method, "Targets").query("action", action)
 }
 
 impl Client {
@@ -146,32 +143,32 @@ impl Client {
 
     /// The targets of all accounts, or of one.
     pub async fn targets(&self, account: Option<&str>) -> Result<TargetList, Error> {
-        self.target_call(request(Method::GET, "list").query_some("account", account)).await
+        self.target_call(Call::ListTargets.request().query_some("account", account)).await
     }
 
     /// One target, unless it does not exist and no bucket sends to it.
     pub async fn target(&self, name: TargetName<'_>) -> Result<Option<Target>, Error> {
-        let mut list: TargetList = self.target_call(name.request(Method::GET, "list")).await?;
+        let mut list: TargetList = self.target_call(name.request(Call::ListTargets)).await?;
         Ok(list.targets.pop())
     }
 
     /// Adds an external target, without contacting it.
     pub async fn add_target(&self, name: TargetName<'_>, new: &NewTarget) -> Result<Target, Error> {
-        self.target_call(name.request(Method::POST, "add").body(serde_json::json!(new).to_string())).await
+        self.target_call(name.request(Call::AddTarget).body(serde_json::json!(new).to_string())).await
     }
 
     /// Has the server send a test event, and waits until the target confirms it.
     pub async fn test_target(&self, name: TargetName<'_>) -> Result<Target, Error> {
-        self.target_call(name.request(Method::POST, "test").timeout(TEST_TIMEOUT)).await
+        self.target_call(name.request(Call::TestTarget).timeout(TEST_TIMEOUT)).await
     }
 
     /// Drops the event at which a bucket's delivery fails, or with `all` its whole backlog.
     pub async fn skip_events(&self, name: TargetName<'_>, bucket: &str, all: bool) -> Result<Target, Error> {
-        self.target_call(name.request(Method::POST, "skip").query("bucket", bucket).query("all", all)).await
+        self.target_call(name.request(Call::SkipEvents).query("bucket", bucket).query("all", all)).await
     }
 
     /// Removes an external target, or with `with_messages` a queue too. The reply has the deliveries that now wait for it.
     pub async fn remove_target(&self, name: TargetName<'_>, with_messages: bool) -> Result<Target, Error> {
-        self.target_call(name.request(Method::POST, "remove").query("with-messages", with_messages)).await
+        self.target_call(name.request(Call::RemoveTarget).query("with-messages", with_messages)).await
     }
 }

@@ -3,12 +3,12 @@
 use super::Outcome;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::call;
 use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, chart};
 use esker_access::Action;
+use esker_client::api::Call;
 use esker_client::api::cluster::erasure::Erasure;
 use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, ServerDiskState, Status};
 use maud::{Markup, html};
@@ -28,7 +28,7 @@ fn node_badge(node: &Node) -> Markup {
 }
 
 async fn status(cx: &Context<'_>) -> Result<Status> {
-    let mut status: Status = cx.store.json(call::get(&Url::s3("_esker/Status"))).await?;
+    let mut status: Status = cx.store.json(Call::Status.request()).await?;
     status.nodes.retain(|node| node.state != "removed");
     status.nodes.sort_by(|a, b| a.address.cmp(&b.address));
     Ok(status)
@@ -262,11 +262,11 @@ fn groups(status: &Status) -> Markup {
 }
 
 pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
-    let (path, done) = match action {
-        "drain" => ("_esker/DrainNode", "The node is being drained."),
-        "undrain" => ("_esker/UndrainNode", "The node takes data again."),
+    let (call, done) = match action {
+        "drain" => (Call::DrainNode, "The node is being drained."),
+        "undrain" => (Call::UndrainNode, "The node takes data again."),
         _ => return Err(Failure::unknown_action()),
     };
-    cx.store.send(call::post(&Url::s3(path).with("node", cx.params.required("target")?))).await?;
+    cx.store.send(call.request().query("node", cx.params.required("target")?)).await?;
     Ok(Outcome::done(done))
 }

@@ -3,11 +3,11 @@
 use crate::context::Context;
 use crate::failure::Result;
 use crate::history::Sample;
-use crate::store::call;
 use crate::url::Url;
 use crate::view::format::size;
 use crate::view::layout::Page;
 use crate::view::{self, chart};
+use esker_client::api::Call;
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
@@ -47,8 +47,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let nodes = super::cluster::node_names(cx).await?;
     let node = cx.params.get("node").or(nodes.first().map(|(id, _)| id.as_str())).unwrap_or_default();
     let (tab, hours) = if cx.params.has("day") { ("Last day", 24) } else { ("Last hour", 1) };
-    let history =
-        cx.store.json::<Vec<Sample>>(call::get(&Url::s3("_esker/MetricHistory").with("node", node))).await;
+    let history = cx.store.json::<Vec<Sample>>(Call::MetricHistory.request().query("node", node)).await;
     let chooser = html! {
         @if nodes.len() > 1 {
             form.inline action="/ui/metrics" {

@@ -21,13 +21,14 @@ use crate::cors::{Cors, Sender};
 use crate::error_reply::error_reply;
 use crate::health::Probe;
 use crate::net::{Handler, Peer, Wire, client_address, client_scheme};
-use crate::operator::OperatorAction;
+use crate::operator;
 use crate::reply::{EXTENDED_REQUEST_ID, REQUEST_ID, Reply, ReplyExt as _, empty};
 use crate::request_body::{BodySource, RequestBody};
 use crate::request_trace::{self, Client, Origin, RequestId, RequestTrace};
 use crate::sqs;
 use crate::telemetry::{Meter, RequestMeter};
 use crate::throttle::Throttle;
+use esker_client::api::{Area, Call, Row};
 use esker_objects::authorize::Knowledge;
 use esker_objects::headers::{ascii, http_date};
 use esker_objects::observer;
@@ -43,7 +44,6 @@ use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
 use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
-use operate::JobApiPart;
 use sign_in::SignIns;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -215,21 +215,19 @@ impl S3Service {
         }
         self.core.identities.await_first_look().await;
         let destination = self.destination(arrival.head);
-        if !matches!(destination, Destination::Operator(_))
+        if !matches!(destination, Destination::Api(Row { area: Area::Cluster, .. }))
             && let Some(why) = self.probe.refusal()
         {
             return Err(S3Error::message(ErrorCode::ServiceUnavailable, why));
         }
         // Until then the node's own root keys may be replaced ones. They are good only for finding and mending a lack of quorum.
-        if !matches!(destination, Destination::Operator(OperatorAction::Status | OperatorAction::Disks)) {
+        if !matches!(destination, Destination::Api(Row { call: Call::Status | Call::ReplaceDisk, .. })) {
             self.core.identities.require_first_look().await?;
         }
         let doors = Doors { authenticator: &self.authenticator, throttle: &self.throttle };
         match destination {
             // In boxes, since every request would be larger for them.
-            Destination::Operator(action) => Box::pin(self.operate(arrival, action, progress)).await,
-            Destination::Jobs(part) => Box::pin(self.answer_jobs(arrival, part, body, progress)).await,
-            Destination::MirrorSource => Box::pin(self.serve_mirror(arrival, body, progress)).await,
+            Destination::Api(route) => Box::pin(self.operate(arrival, route, body, progress)).await,
             Destination::Sqs => {
                 Ok(Box::pin(sqs::answer(doors, arrival, body, id, &mut progress.operation)).await)
             }
@@ -261,14 +259,9 @@ impl S3Service {
 
     fn destination(&self, head: &Parts) -> Destination {
         let head = RequestHead::new(&head.method, &head.uri, &head.headers);
-        let is_at = |path: &str| head.path == path && self.hosting.resolve(&head).is_err();
-        match OperatorAction::of(&head, &self.hosting) {
-            Some(action) => Destination::Operator(action),
-            None if *head.method == Method::OPTIONS => Destination::Preflight,
-            None if is_at("/_esker/Jobs") => Destination::Jobs(JobApiPart::Jobs),
-            None if is_at("/_esker/Targets") => Destination::Jobs(JobApiPart::Targets),
-            None if is_at("/_esker/Mirrors") => Destination::Jobs(JobApiPart::Mirrors),
-            None if is_at("/_esker/MirrorSource") => Destination::MirrorSource,
+        match operator::route(&head, &self.hosting) {
+            _ if *head.method == Method::OPTIONS => Destination::Preflight,
+            Some(route) => Destination::Api(route),
             None if sqs::is_call(&head) => Destination::Sqs,
             None if calls::is_call(&head, &self.hosting) => Destination::Call,
             None if self.is_form_upload(&head) => Destination::Form,
@@ -316,9 +309,8 @@ fn finish(id: &str, now: Timestamp, reply: &mut Reply) {
 
 /// Who answers a request.
 enum Destination {
-    Operator(OperatorAction),
-    Jobs(JobApiPart),
-    MirrorSource,
+    /// Esker's own API, at the path of this row.
+    Api(&'static Row),
     /// A browser asks whether a page may send a request.
     Preflight,
     /// IAM or STS.

@@ -1,120 +1,97 @@
-//! What operators ask and command.
+//! The dispatcher of Esker's own API. It enforces each call's row in `esker_client::api`, so that no handler can forget to.
 
 use super::{Progress, S3Service};
 use crate::arrival::Arrival;
-use crate::operator::OperatorAction;
 use crate::ops::Document;
 use crate::reply::{Reply, ReplyBody, binary, json, pieces_of};
 use crate::request_body::RequestBody;
-use crate::request_trace;
+use crate::{operator, request_trace};
 use esker_access::Principal;
+use esker_client::api::{Area, Call, Input, Permission, Row};
 use esker_objects::authorize::{Authenticated, Scheme, Sender};
-use esker_objects::mirror::exchange::{self, Call};
+use esker_objects::mirror::exchange;
 use esker_objects::mirror::{Served, Visitor};
 use esker_objects::observer;
 use esker_s3::auth::Payload;
 use esker_s3::body::{BodyKind, BodyPlan};
+use esker_s3::notification::is_target_name;
 use esker_s3::request::query::Query;
-use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, GroupId};
 use hyper::http::{Method, StatusCode};
 
-/// The paths that the jobs answer.
-#[derive(Clone, Copy)]
-pub(super) enum JobApiPart {
-    Jobs,
-    Targets,
-    Mirrors,
-}
+const MIRROR_BUCKET: &str = "MirrorBucket";
 
 impl S3Service {
-    /// Answers an operator.
+    /// Answers a request to the path of `route`.
     pub(super) async fn operate(
         &self,
         arrival: Arrival<'_>,
-        action: OperatorAction,
-        progress: &mut Progress,
-    ) -> Result<Reply, S3Error> {
-        let signed = self.signer(arrival, progress).await?;
-        request_trace::understood(action.name(), None);
-        observer::audited(|notes| notes.is_change = action.is_change());
-        let sender = arrival.sender(Some(&signed));
-        sender.may_operate(action.permission())?;
-        if action.is_for_root() && !matches!(sender.caller.principal, Principal::Root(_)) {
-            // Whoever could change these keys would be root, whatever policies forbid.
-            return Err(S3Error::message(ErrorCode::AccessDenied, "Only the root account can do this."));
-        }
-        if let Some(parameters) = action.parameters() {
-            refuse_others(&Query::parse(arrival.request_head().query)?, parameters)?;
-        }
-        if let OperatorAction::Key(action) = action {
-            return action.answer(&self.core, arrival.request_head().query).await;
-        }
-        if action.is_backup() {
-            self.core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four)?;
-        }
-        if action == OperatorAction::AcceptDataLoss {
-            self.core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
-        }
-        if matches!(action, OperatorAction::GetAccountQuota | OperatorAction::PutAccountQuota) {
-            return crate::account_quota::answer(&self.core, action, arrival.request_head().query).await;
-        }
-        if matches!(action, OperatorAction::ReadGroups | OperatorAction::ChangeGroups) {
-            return Box::pin(crate::groups::answer(&self.core, action, arrival.request_head().query)).await;
-        }
-        action.answer(arrival.request_head().query, self.control.as_deref()).await
-    }
-
-    /// Answers `/_esker/Jobs`, `/_esker/Targets` and `/_esker/Mirrors`, which authorize for themselves.
-    pub(super) async fn answer_jobs(
-        &self,
-        arrival: Arrival<'_>,
-        part: JobApiPart,
+        route: &'static Row,
         body: &mut RequestBody,
         progress: &mut Progress,
     ) -> Result<Reply, S3Error> {
         let signed = self.signer(arrival, progress).await?;
-        let is_change = arrival.head.method != Method::GET;
-        progress.operation = match (part, is_change) {
-            (JobApiPart::Jobs, false) => "ReadJobs",
-            (JobApiPart::Jobs, true) => "ChangeJob",
-            (JobApiPart::Targets, false) => "ReadTargets",
-            (JobApiPart::Targets, true) => "ChangeTarget",
-            (JobApiPart::Mirrors, false) => "ReadMirrors",
-            (JobApiPart::Mirrors, true) => "ChangeMirror",
-        };
-        request_trace::understood(progress.operation, None);
-        observer::audited(|notes| notes.is_change = is_change);
-        let api = self.core.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
-        let (sender, body) = match is_change {
+        let (area, is_change) = (route.area, arrival.head.method != Method::GET);
+        note_operation(route, is_change, progress);
+        let query = Query::parse(arrival.request_head().query)?;
+        let selected = route.select(arrival.head.method.as_str(), &query);
+        let row = selected.as_ref().ok().copied();
+        // The job runner's paths check the signature of any body, even where the call has no use for one.
+        let reads_body =
+            is_change && area != Area::Cluster || row.is_some_and(|row| row.input == Input::Body);
+        let (sender, body) = match reads_body {
             true => self.signed_body(arrival, signed, body, progress).await?,
             false => (arrival.sender(Some(&signed)), Document::default()),
         };
-        let (method, query) = (&arrival.head.method, arrival.request_head().query);
-        let reply = match part {
-            JobApiPart::Jobs => api.answer(&sender, method, query, &body).await?,
-            JobApiPart::Targets => api.answer_targets(&sender, method, query, &body).await?,
-            JobApiPart::Mirrors => api.answer_mirrors(&sender, method, query).await?,
+        observer::audited(|notes| notes.resource = audited_resource(area, &arrival.head.method, row, &query));
+        let call = self.admit_call(&sender, route, selected, &query)?;
+        match area {
+            Area::Cluster => operator::answer(&self.core, self.control.as_deref(), call, query).await,
+            Area::Jobs | Area::Targets | Area::Mirrors => {
+                let jobs = self.core.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
+                Ok(json(StatusCode::OK, jobs.answer(&sender, call, &query, &body).await?))
+            }
+            Area::MirrorSource => self.serve_mirror(arrival, &sender, &body).await,
+        }
+    }
+
+    /// Checks permission, parameters and format level. A request with two faults gets the status that its path was released with.
+    fn admit_call(
+        &self,
+        sender: &Sender<'_>,
+        route: &Row,
+        selected: Result<&Row, S3Error>,
+        query: &Query,
+    ) -> Result<Call, S3Error> {
+        let check_level = |row: &Row| match row.level {
+            FormatLevel::One => Ok(()),
+            level => self.core.metadata.needs_level(GroupId::DIRECTORY, level),
         };
-        Ok(json(StatusCode::OK, reply))
+        match (&selected, route.area) {
+            (Err(_), Area::Cluster) => {
+                authorize(sender, route.permission).and_then(|()| check_level(route))?;
+            }
+            (Err(_), Area::Targets) if query.has("action") => authorize(sender, route.permission)?,
+            (Ok(row), Area::Jobs) => check_level(row)?,
+            _ => {}
+        }
+        let row = selected?;
+        authorize(sender, row.permission)?;
+        row.check_parameters(query)?;
+        check_level(row).map(|()| row.call)
     }
 
     /// Answers a mirror of one of this cluster's buckets (changes 16).
-    pub(super) async fn serve_mirror(
+    async fn serve_mirror(
         &self,
         arrival: Arrival<'_>,
-        body: &mut RequestBody,
-        progress: &mut Progress,
+        sender: &Sender<'_>,
+        body: &[u8],
     ) -> Result<Reply, S3Error> {
-        let signed = self.signer(arrival, progress).await?;
-        progress.operation = "MirrorBucket";
-        let (sender, document) = self.signed_body(arrival, signed, body, progress).await?;
-        let call: Call = exchange::decode(document.to_vec().into())?;
-        request_trace::understood(
-            progress.operation,
-            if let Call::Of(bucket, ..) = &call { Some(bucket) } else { None },
-        );
+        let call: exchange::Call = exchange::decode(body.to_vec().into())?;
+        let bucket = if let exchange::Call::Of(bucket, ..) = &call { Some(bucket) } else { None };
+        request_trace::understood(MIRROR_BUCKET, bucket);
         observer::audited(|notes| notes.is_change = call.is_change());
         let may_mirror = |bucket: &BucketName| sender.may_mirror(bucket);
         let visitor = Visitor { may_mirror: &may_mirror, is_secure: arrival.scheme == Scheme::Https };
@@ -160,5 +137,60 @@ impl S3Service {
         request_trace::signed_by(&signed.caller.principal);
         self.count(Some(&signed), progress)?;
         Ok(signed)
+    }
+}
+
+fn authorize(sender: &Sender<'_>, permission: Permission) -> Result<(), S3Error> {
+    match permission {
+        Permission::ByResource => Ok(()),
+        Permission::Any([]) => Err(ErrorCode::AccessDenied.into()),
+        Permission::Any([others @ .., last]) => match others.iter().any(|it| sender.may_operate(*it).is_ok())
+        {
+            true => Ok(()),
+            false => sender.may_operate(*last),
+        },
+        Permission::Root(action) => sender.may_operate(action).and(match sender.caller.principal {
+            Principal::Root(_) => Ok(()),
+            _ => Err(S3Error::message(ErrorCode::AccessDenied, "Only the root account can do this.")),
+        }),
+    }
+}
+
+/// Names the request in logs and metrics.
+fn note_operation(route: &Row, is_change: bool, progress: &mut Progress) {
+    let operation = match (route.area, is_change) {
+        (Area::Cluster, _) => route.path(),
+        (Area::Jobs, false) => "ReadJobs",
+        (Area::Jobs, true) => "ChangeJob",
+        (Area::Targets, false) => "ReadTargets",
+        (Area::Targets, true) => "ChangeTarget",
+        (Area::Mirrors, false) => "ReadMirrors",
+        (Area::Mirrors, true) => "ChangeMirror",
+        (Area::MirrorSource, _) => MIRROR_BUCKET,
+    };
+    // Metrics have no labels for the calls about the cluster.
+    if route.area != Area::Cluster {
+        progress.operation = operation;
+    }
+    // Only a mirror's body tells what it does, and to which bucket.
+    if route.area != Area::MirrorSource {
+        request_trace::understood(operation, None);
+        observer::audited(|notes| notes.is_change = is_change);
+    }
+}
+
+/// What the audit log names even if the request is refused. Handlers replace it once they know more.
+fn audited_resource(area: Area, method: &Method, row: Option<&Row>, query: &Query) -> Option<String> {
+    let action = query.get("action")?;
+    match area {
+        Area::Jobs if *method != Method::POST => None,
+        Area::Jobs if action == "start" => Some(format!("start {}", query.get("kind")?)),
+        Area::Jobs if row.is_some() => Some(format!("{action} {}", query.get("id")?)),
+        Area::Targets => {
+            let name = query.get("name").filter(|name| is_target_name(name)).unwrap_or_default();
+            Some(format!("{action} {name}").trim_end().to_owned())
+        }
+        Area::Mirrors => Some(row?.describe(query)),
+        _ => None,
     }
 }

@@ -1,10 +1,9 @@
-//! Calls of IAM and STS and questions of operators: each needs its permission, and concurrent changes all succeed.
+//! Calls of IAM and STS: each needs its permission, and concurrent changes all succeed.
 
 use super::permissions::Scene;
 use super::support::people::{account, call, user};
 use super::support::{Keys, World};
 use esker_access::Action;
-use esker_gateway::OperatorAction;
 use esker_iam::Call;
 use esker_index::command::CommandBody;
 use esker_s3::auth::Service;
@@ -80,21 +79,6 @@ async fn every_call_of_iam_and_sts_needs_a_permission() {
     }
     assert!(count > 80, "{count} calls");
     assert_eq!(scene.stored(), before, "what is refused changes nothing");
-}
-
-// access 7, 24
-#[tokio::test]
-async fn every_question_and_command_of_an_operator_needs_a_permission() {
-    let scene = Scene::new().await;
-    for action in OperatorAction::ALL {
-        let method = if action.is_change() { "POST" } else { "GET" };
-        let request = || scene.world.request(method, &format!("/_esker/{}", action.name()));
-        assert_eq!(request().send_anonymously().await.error(), (403, "AccessDenied"), "{action:?}");
-        for keys in [&scene.powerless, &scene.denied] {
-            assert_eq!(request().signed_by(keys).send().await.error(), (403, "AccessDenied"), "{action:?}");
-        }
-        assert_ne!(request().send().await.status, 403, "{action:?}");
-    }
 }
 
 /// Creates 100 users, ten at a time and spread over these gateways. Returns how many proposals that took.

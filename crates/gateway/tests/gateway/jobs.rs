@@ -402,15 +402,6 @@ async fn no_job_starts_or_changes_with_a_parameter_that_would_be_ignored() {
 }
 
 #[tokio::test]
-async fn every_command_of_operators_refuses_an_unknown_parameter() {
-    let world = World::start().await;
-    for action in esker_gateway::OperatorAction::ALL.into_iter().filter(|action| action.is_change()) {
-        let refused = world.request("POST", &format!("/_esker/{}?acount=a", action.name())).send().await;
-        assert!(String::from_utf8_lossy(&refused.expect(400).body).contains("acount"), "{action:?}");
-    }
-}
-
-#[tokio::test]
 async fn what_is_wrong_or_too_new_is_refused() {
     let (world, root) = (World::start().await, Keys::root());
     world.metadata.raise_level_to(FormatLevel::Four);

@@ -6,6 +6,7 @@ mod support;
 
 mod access;
 mod acls;
+mod api;
 mod buckets;
 mod cached_decisions;
 mod calls;

@@ -1,9 +1,10 @@
 //! `/_esker/Mirrors`: operators list, add, change, promote and discard mirrors (changes 34).
 
-use super::show::{describe, may_see};
+use super::show::describe;
 use super::{Mirrors, link_of, remote};
-use crate::request::{bucket_name, flag, json, may_create, required};
+use crate::request::{bucket_name, flag, may_create, required};
 use esker_access::Action;
+use esker_client::api::Call;
 use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, SourceBuckets};
 use esker_index::command::{MirrorChange, SealBucket, StartMirror};
 use esker_index::outcome::Refusal;
@@ -13,17 +14,14 @@ use esker_objects::authorize::Sender;
 use esker_objects::metadata::ProposeError;
 use esker_objects::mirror::exchange::Question;
 use esker_objects::new_bucket::{Beginnings, Creation, NewBucket};
-use esker_objects::observer::audited;
 use esker_objects::refusal::{refused, s3_error};
 use esker_objects::route::BucketRef;
 use esker_objects::targets::target_id;
 use esker_s3::notification::is_target_name;
 use esker_s3::request::query::Query;
-use esker_s3::request::refuse_others;
 use esker_s3::request::view::SEPARATOR;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, GroupId, VersioningState};
-use http::Method;
+use esker_types::{BucketName, VersioningState};
 
 /// The least limit of a rate, in bytes a second. Below it a source would take its mirror for stalled.
 const RATE_MIN: u64 = 64 << 10;
@@ -32,57 +30,36 @@ const RATE_MIN: u64 = 64 << 10;
 pub(crate) async fn answer(
     all: &Mirrors,
     sender: &Sender<'_>,
-    method: &Method,
-    query: &str,
+    call: Call,
+    given: &Query,
 ) -> Result<String, S3Error> {
-    let given = Query::parse(query)?;
-    let action = required(&given, "action")?;
-    let parameters: &[&str] = match (method.as_str(), action) {
-        ("GET", "list") => &["action"],
-        ("GET", "sources") => &["action", "target"],
-        ("GET", "show") | ("POST", "discard" | "dismiss") => &["action", "bucket"],
-        ("POST", "add") => &["action", "bucket", "target", "of", "keep", "rate"],
-        ("POST", "set") => &["action", "bucket", "keep", "rate"],
-        ("POST", "demote") => &["action", "bucket", "target", "of", "reader"],
-        ("POST", "promote") => &["action", "bucket", "force", "with-settings"],
-        _ => {
-            let message = "The action must be list, show or sources with GET, or add, set, demote, promote, dismiss or discard with POST.";
-            return Err(S3Error::invalid_argument("action", action, message));
-        }
-    };
-    let named = parameters[1..].iter().filter_map(|name| Some(format!(" {name}={:.80}", given.get(name)?)));
-    audited(|notes| notes.resource = Some(format!("{action}{}", named.collect::<String>())));
-    if matches!(action, "list" | "show") {
-        may_see(sender)
-    } else {
-        sender.may_operate(Action::ManageMirrors)
-    }?;
-    refuse_others(&given, parameters)?;
-    all.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
-    let bucket = match action {
-        "list" => return json(&all.list().await?),
-        "sources" => {
-            let name = required(&given, "target")?;
+    let bucket = match call {
+        Call::ListMirrors => return call.reply(&all.list().await?),
+        Call::ListSources => {
+            let name = required(given, "target")?;
             let found = remote::buckets(all.deliveries.store_client(&all.target(name)?).await?, name).await?;
-            return json(&SourceBuckets { buckets: found.iter().map(ToString::to_string).collect() });
+            return call.reply(&SourceBuckets { buckets: found.iter().map(ToString::to_string).collect() });
         }
-        _ => bucket_name(required(&given, "bucket")?)?,
+        _ => bucket_name(required(given, "bucket")?)?,
     };
-    json(&match action {
-        "add" => all.add(sender, &bucket, &given).await?,
-        "set" => {
-            let change = MirrorChange::Set { keep_seconds: keep(&given)?, rate: rate(&given)? };
+    call.reply(&match call {
+        Call::AddMirror => all.add(sender, &bucket, given).await?,
+        Call::SetMirror => {
+            let change = MirrorChange::Set { keep_seconds: keep(given)?, rate: rate(given)? };
             all.change(all.objects.fresh_route(&bucket).await?, change).await?;
             all.show(&bucket, false).await?
         }
-        "demote" => {
-            let of = bucket_name(required(&given, "of")?)?;
+        Call::Demote => {
+            let of = bucket_name(required(given, "of")?)?;
             all.demote(sender, &bucket, given.get("target"), (of, given.get("reader"))).await?
         }
-        "promote" => all.promote(&bucket, flag(&given, "force")?, flag(&given, "with-settings")?).await?,
-        "dismiss" => return json(&all.dismiss(all.objects.fresh_route(&bucket).await?).await?),
-        "discard" => all.discard(&bucket).await?,
-        _ => all.show(&bucket, sender.may_operate(Action::ManageMirrors).is_ok()).await?,
+        Call::Promote => all.promote(&bucket, flag(given, "force")?, flag(given, "with-settings")?).await?,
+        Call::DismissWarnings => {
+            return call.reply(&all.dismiss(all.objects.fresh_route(&bucket).await?).await?);
+        }
+        Call::DiscardMirror => all.discard(&bucket).await?,
+        Call::ShowMirror => all.show(&bucket, sender.may_operate(Action::ManageMirrors).is_ok()).await?,
+        _ => return Err(ErrorCode::InternalError.into()),
     })
 }
 

@@ -1,7 +1,7 @@
 //! A mirror's calls to its source.
 
 use bytes::Bytes;
-use esker_client::{Body, Client, Error, Method, Policy, Request};
+use esker_client::{Body, Client, Error, Policy, Request, api};
 use esker_index::query::Wire;
 use esker_index::records::MirrorSource;
 use esker_objects::bucket_access::source_name;
@@ -89,7 +89,7 @@ pub(super) async fn buckets(client: Client, target: &str) -> Result<Vec<BucketNa
 
 fn request(call: &Call) -> Request {
     let message: Bytes = exchange::encode(call);
-    Request::operator(Method::POST, exchange::PATH).body(message).reply_limit(MESSAGE_BYTES_MAX).repeatable()
+    api::Call::MirrorSource.request().body(message).reply_limit(MESSAGE_BYTES_MAX).repeatable()
 }
 
 /// The source's own code would be taken for this cluster's.

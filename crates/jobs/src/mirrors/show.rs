@@ -66,7 +66,7 @@ pub(super) fn source_settings(status: &MirrorStatus, stored: &InitialSettings) -
     described.map(|(name, text)| SourceSetting { name: name.to_owned(), text }).collect()
 }
 
-pub(super) fn may_see(sender: &Sender<'_>) -> Result<(), S3Error> {
+fn may_see(sender: &Sender<'_>) -> Result<(), S3Error> {
     sender.may_operate(Action::GetStatus).or_else(|_| sender.may_operate(Action::ManageMirrors))
 }
 

@@ -1,11 +1,12 @@
 //! Stored jobs in the API for all jobs.
 
 use super::fillers::is_filler;
-use super::{CREATOR_BYTES_MAX, KINDS, Parameters, Prepared, Stored, StoredJobs, kind_named, name};
+use super::{CREATOR_BYTES_MAX, Parameters, Prepared, Stored, StoredJobs, kind_named, name};
 use crate::request::{Filter, Steer, actions, no_such_job, visible};
 use esker_access::Action;
 use esker_client::api::import::FINISH;
 use esker_client::api::jobs::{self as reply, Job, JobFailure};
+use esker_client::api::{Call, Input};
 use esker_index::command::{ChangeJob, StartJob};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetJob, ListJobs};
@@ -14,7 +15,6 @@ use esker_objects::authorize::{Creator, Sender};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::request::query::Query;
-use esker_s3::request::refuse_others;
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
@@ -26,24 +26,17 @@ impl StoredJobs {
     pub(crate) async fn start(
         &self,
         sender: &Sender<'_>,
-        kind: &str,
+        call: Call,
         given: &Query,
         body: &[u8],
     ) -> Result<Job, S3Error> {
         let objects = &*self.objects;
-        let (name, kind) = kind_named(kind).ok_or_else(|| {
-            let known: Vec<_> = KINDS.iter().map(|(name, _)| *name).collect();
-            S3Error::message(
-                ErrorCode::InvalidArgument,
-                format!("The kind must be one of {}.", known.join(", ")),
-            )
-        })?;
-        refuse_others(given, &[&["action", "kind"], kind.parameters()].concat())?;
-        if !body.is_empty() && !kind.takes_body() {
+        let (name, kind) =
+            call.row().selector("kind").and_then(kind_named).ok_or(ErrorCode::InternalError)?;
+        if !body.is_empty() && call.row().input != Input::Body {
             let message = format!("A job of the kind {name} takes no body. Put its parameters in the query.");
             return Err(S3Error::message(ErrorCode::InvalidArgument, message));
         }
-        objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
         // A key may have been activated through another gateway a moment ago.
         objects.identities.has_changed_since(objects.identities.latest().version()).await;
         let Prepared { route, parameters, secret } = kind.prepare(self, sender, given, body).await?;

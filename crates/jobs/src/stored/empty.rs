@@ -42,10 +42,6 @@ type Failures = Vec<(String, String)>;
 
 #[async_trait]
 impl Kind for Empty {
-    fn parameters(&self) -> &'static [&'static str] {
-        &["bucket", "prefix"]
-    }
-
     async fn prepare(
         &self,
         jobs: &StoredJobs,

@@ -13,19 +13,14 @@ pub(super) struct Encrypt;
 
 #[async_trait]
 impl Kind for Encrypt {
-    fn parameters(&self) -> &'static [&'static str] {
-        &["bucket"]
-    }
-
     async fn prepare(
         &self,
         jobs: &StoredJobs,
-        sender: &Sender<'_>,
+        _sender: &Sender<'_>,
         given: &Query,
         _body: &[u8],
     ) -> Result<Prepared, S3Error> {
         let objects = &*jobs.objects;
-        sender.may_operate(Action::EncryptBucket)?;
         objects.active_key().await?;
         let bucket = bucket_name(required(given, "bucket")?)?;
         Ok(Prepared::new(

@@ -43,10 +43,6 @@ pub(super) struct Fork;
 
 #[async_trait]
 impl Kind for Fork {
-    fn parameters(&self) -> &'static [&'static str] {
-        &["bucket", "of", "prefix", "at", "keep", "incomplete"]
-    }
-
     async fn prepare(
         &self,
         jobs: &StoredJobs,

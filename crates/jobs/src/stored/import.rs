@@ -25,22 +25,13 @@ pub(super) struct Import(pub(super) Goal);
 
 #[async_trait]
 impl Kind for Import {
-    fn parameters(&self) -> &'static [&'static str] {
-        &["bucket"]
-    }
-
-    fn takes_body(&self) -> bool {
-        true
-    }
-
     async fn prepare(
         &self,
         jobs: &StoredJobs,
-        sender: &Sender<'_>,
+        _sender: &Sender<'_>,
         given: &Query,
         body: &[u8],
     ) -> Result<Prepared, S3Error> {
-        sender.may_operate(Action::Import)?;
         let (objects, bucket) = (&*jobs.objects, bucket_name(required(given, "bucket")?)?);
         let request = import::parse_request(body, self.0)?;
         if request.skip_read_back {

@@ -40,18 +40,13 @@ pub(super) struct MirrorVerify;
 
 #[async_trait]
 impl Kind for MirrorVerify {
-    fn parameters(&self) -> &'static [&'static str] {
-        &["bucket", "data"]
-    }
-
     async fn prepare(
         &self,
         jobs: &StoredJobs,
-        sender: &Sender<'_>,
+        _sender: &Sender<'_>,
         given: &Query,
         _body: &[u8],
     ) -> Result<Prepared, S3Error> {
-        sender.may_operate(Action::ManageMirrors)?;
         let bucket = bucket_name(required(given, "bucket")?)?;
         let route = jobs.objects.fresh_route(&bucket).await?;
         let status = jobs.mirrors.status(route).await?;

@@ -41,7 +41,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, broadcast};
 
 /// Every kind, by the name that its rows store.
-pub(crate) const KINDS: &[(&str, &dyn Kind)] = &[
+const KINDS: &[(&str, &dyn Kind)] = &[
     ("encrypt", &encrypt::Encrypt),
     ("rewrap", &rewrap::Rewrap),
     ("empty", &empty::Empty),
@@ -69,15 +69,7 @@ pub(crate) type Parameters = BTreeMap<String, String>;
 /// A kind of stored job.
 #[async_trait]
 pub(crate) trait Kind: Sync {
-    /// The query parameters of a request to start a job. Any other is refused: a misspelt `prefix` would mean the whole bucket.
-    fn parameters(&self) -> &'static [&'static str];
-
-    /// Whether that request has a body.
-    fn takes_body(&self) -> bool {
-        false
-    }
-
-    /// Authorizes and checks a request to start a job.
+    /// Checks a request to start a job, and authorizes what its row in the API's table leaves to the handler.
     async fn prepare(
         &self,
         jobs: &StoredJobs,

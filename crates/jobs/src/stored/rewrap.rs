@@ -12,19 +12,14 @@ pub(super) struct Rewrap;
 
 #[async_trait]
 impl Kind for Rewrap {
-    fn parameters(&self) -> &'static [&'static str] {
-        &["from"]
-    }
-
     async fn prepare(
         &self,
         jobs: &StoredJobs,
-        sender: &Sender<'_>,
+        _sender: &Sender<'_>,
         given: &Query,
         _body: &[u8],
     ) -> Result<Prepared, S3Error> {
         let objects = &*jobs.objects;
-        sender.may_operate(Action::RewrapEnvelopes)?;
         let from = given.get("from");
         objects.rewrap_target(from).await?;
         Ok(Prepared::new(None, from.map(|key| ("from".to_owned(), key.to_owned())).into_iter().collect()))

@@ -31,19 +31,14 @@ struct Page {
 
 #[async_trait]
 impl Kind for Verify {
-    fn parameters(&self) -> &'static [&'static str] {
-        &["bucket"]
-    }
-
     async fn prepare(
         &self,
         jobs: &StoredJobs,
-        sender: &Sender<'_>,
+        _sender: &Sender<'_>,
         given: &Query,
         _body: &[u8],
     ) -> Result<Prepared, S3Error> {
         let objects = &*jobs.objects;
-        sender.may_operate(Action::VerifyData)?;
         let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
             return Ok(Prepared::new(None, Parameters::new()));
         };

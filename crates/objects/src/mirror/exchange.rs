@@ -10,8 +10,6 @@ use esker_types::{BucketName, ChecksumAlgorithm, FormatLevel, ManifestId, Object
 
 pub use esker_seal::CipherKey as DataKey;
 
-/// The last part of the path that a source answers calls at.
-pub const PATH: &str = "MirrorSource";
 /// Of the checksum that ends a message or an extent.
 pub const CHECKSUM: ChecksumAlgorithm = ChecksumAlgorithm::Crc64Nvme;
 /// Its length.

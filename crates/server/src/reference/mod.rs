@@ -2,6 +2,7 @@
 
 mod commands;
 mod configuration;
+mod http_api;
 mod metrics;
 
 use std::path::Path;

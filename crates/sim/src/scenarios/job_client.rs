@@ -3,6 +3,7 @@
 use crate::clients::Session;
 use crate::world::gateway::{Gateway, PAUSE, job_components};
 use esker_access::{AuthType, SignatureVersion};
+use esker_client::api::Call;
 use esker_client::api::import::ImportRequest;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::api::mirrors::Mirror;
@@ -13,6 +14,8 @@ use esker_objects::authorize::{Authenticated, Scheme, Sender, SignedBy};
 use esker_objects::jobs::JobApi as _;
 use esker_s3::S3Error;
 use esker_s3::auth::Payload;
+use esker_s3::request::query::Query;
+use esker_types::GroupId;
 use http::Method;
 use http::request::Parts;
 use std::net::Ipv4Addr;
@@ -51,14 +54,21 @@ impl<'a> JobClient<'a> {
     }
 
     async fn call(&self, method: Method, query: &str) -> Result<String, S3Error> {
-        self.api.answer(&root(&self.session.objects), &method, query, &[]).await
+        self.send(Call::ListJobs, method, query, &[]).await
+    }
+
+    /// Makes one of the calls that share the path of `route`.
+    async fn send(&self, route: Call, method: Method, query: &str, body: &[u8]) -> Result<String, S3Error> {
+        let (objects, query) = (&self.session.objects, Query::parse(query)?);
+        let row = route.row().select(method.as_str(), &query)?;
+        objects.metadata.needs_level(GroupId::DIRECTORY, row.level)?;
+        self.api.answer(&root(objects), row.call, &query, body).await
     }
 
     /// Tries a request about the bucket as a mirror once.
     pub(super) async fn mirror(&self, method: Method, query: &str) -> Result<Mirror, S3Error> {
-        let (sender, query) =
-            (root(&self.session.objects), format!("{query}&bucket={}", self.session.bucket));
-        let reply = self.api.answer_mirrors(&sender, &method, &query).await?;
+        let query = format!("{query}&bucket={}", self.session.bucket);
+        let reply = self.send(Call::ListMirrors, method, &query, &[]).await?;
         Ok(serde_json::from_str(&reply).expect("the API replies with a mirror"))
     }
 
@@ -81,8 +91,8 @@ impl<'a> JobClient<'a> {
     /// Tries once to start a job of `esker import`.
     pub(super) async fn start_import(&self, kind: &str, request: &ImportRequest) -> Result<Job, S3Error> {
         let query = format!("action=start&kind={kind}{}", self.scope(kind));
-        let (sender, body) = (root(&self.session.objects), serde_json::json!(request).to_string());
-        let reply = self.api.answer(&sender, &Method::POST, &query, body.as_bytes()).await?;
+        let body = serde_json::json!(request).to_string();
+        let reply = self.send(Call::ListJobs, Method::POST, &query, body.as_bytes()).await?;
         Ok(serde_json::from_str(&reply).expect("the API replies with a job"))
     }
 

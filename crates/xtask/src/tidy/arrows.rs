@@ -64,6 +64,7 @@ const ARROWS: &[Arrows] = &[
         package: "esker-objects",
         normal: &[
             "esker-access",
+            "esker-client",
             "esker-env",
             "esker-iam",
             "esker-index",

@@ -4,13 +4,14 @@ mod text;
 
 pub(super) use text::summary;
 
-use super::s3_port::{S3Port, command, question};
+use super::s3_port::{S3Port, command};
 use super::{Wanted, read, with_admin_code};
 use crate::format::counted;
 use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, job, terminal};
 use clap::Subcommand;
+use esker_client::api::Call;
 use esker_client::api::cluster::erasure::{Erasure, Plan};
 use esker_client::{Policy, Request};
 use esker_types::ErasureMode;
@@ -19,7 +20,6 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const ROUTE: &str = "Erasure";
 const POLL: Duration = Duration::from_millis(500);
 /// How often a run says again what it waits for, if that has not changed.
 const REMINDER: Duration = Duration::from_secs(60);
@@ -63,13 +63,12 @@ async fn ask<T: DeserializeOwned>(port: &S3Port, request: Request) -> Result<T, 
 }
 
 async fn status(port: &S3Port) -> Result<Erasure, Error> {
-    ask(port, question(ROUTE).query("action", "status")).await
+    ask(port, Call::ErasureStatus.request()).await
 }
 
 /// Sends all settings in one request, so that the server checks them together.
 pub(super) async fn set(port: &S3Port, wanted: &Wanted) -> Result<Report, Error> {
-    let request = command(ROUTE)
-        .query("action", "set")
+    let request = command(Call::SetErasure)
         .query_some("mode", wanted.erasure)
         .query_some("accept_single_parity", wanted.accept_single_parity.then_some(true))
         .query_some("after_millis", wanted.erasure_after.map(|after| after.as_millis()))
@@ -89,8 +88,7 @@ pub(super) async fn set(port: &S3Port, wanted: &Wanted) -> Result<Report, Error>
 pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, Error> {
     let erasure = match given {
         ErasureCommand::Plan { code } => {
-            let plan: Plan =
-                ask(port, question(ROUTE).query("action", "plan").query_some("mode", code)).await?;
+            let plan: Plan = ask(port, Call::PlanErasure.request().query_some("mode", code)).await?;
             let report = Report::indented(text::plan(&plan), &plan);
             return Ok(match plan.misfit {
                 Some(misfit) => report.failing(Error::Failed(misfit)),
@@ -103,7 +101,7 @@ pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, 
         }
         ErasureCommand::Status => status(port).await?,
         ErasureCommand::Run { detach } => {
-            let started = ask(port, command(ROUTE).query("action", "run").repeatable()).await?;
+            let started = ask(port, command(Call::RunErasure).repeatable()).await?;
             if detach { started } else { follow(port, started).await? }
         }
     };

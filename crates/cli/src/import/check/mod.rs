@@ -11,10 +11,9 @@ use crate::context::Context;
 use crate::format::{bytes, counted};
 use crate::report::{Format, Report};
 use crate::{Error, terminal};
-use esker_client::api::KeyList;
 use esker_client::api::import::NOT_COPIED;
+use esker_client::api::{Call, KeyList};
 use esker_client::source::{Product, S3Bucket, product};
-use esker_client::{Method, Request};
 use esker_s3::printable::printable;
 use esker_types::BucketName;
 use serde::Serialize;
@@ -80,13 +79,12 @@ struct Checker<'a> {
 }
 
 pub(super) async fn run(cx: &Context, source: &Source, options: &Options) -> Result<Report, Error> {
-    let KeyList { active, keys } =
-        match cx.client.json(Request::operator(Method::GET, "ListEncryptionKeys")).await {
-            Err(error) if error.is("AccessDenied") => {
-                return Err(Error::Failed(format!("{NEEDS_ADMIN}\n{error}")));
-            }
-            list => list?,
-        };
+    let KeyList { active, keys } = match cx.client.json(Call::ListEncryptionKeys.request()).await {
+        Err(error) if error.is("AccessDenied") => {
+            return Err(Error::Failed(format!("{NEEDS_ADMIN}\n{error}")));
+        }
+        list => list?,
+    };
     let ring = keys.into_iter().filter(|_| active.is_some()).map(|key| key.name).collect();
     let checker = Checker { cx, source, options, ring };
     let product = product(&source.client).await.map_err(|error| source.error(error))?;

@@ -80,8 +80,8 @@ pub const ROWS: &[Row] = &[
     Row("CreateJob", Account, "POST /v20180820/jobs", JOB),
     Row("PutJobTagging", Account, "PUT /v20180820/jobs/JOB/tagging", "PutJobTaggingRequest( Tags( member( Key=a Value=b ) ) )"),
 
-    // Each of these reads the body before it dispatches, so one call stands for all of its calls. `/_esker/Mirrors` shares the
-    // code of the jobs.
+    // Each of these reads the body before it dispatches, so one call stands for all of its calls. `api.rs` has every row of
+    // `/_esker/`.
     Row("IAM and STS", Account, "POST /", ""),
     Row("SQS", Account, "POST /", r#"{"QueueName":"events"}"#),
     Row("Jobs", BoundLate, "POST /_esker/Jobs?action=start&kind=empty&bucket=bucket", ""),

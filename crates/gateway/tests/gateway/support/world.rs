@@ -10,6 +10,8 @@ use esker_iam::IdentityKey;
 use esker_jobs::{Jobs, NetworkSinks, Pacer, UserJobComponents};
 use esker_objects::Objects;
 use esker_objects::jobs::{JobRemoval, RemovalLog};
+use esker_rpc::ControlError;
+use esker_rpc::testing::ScriptedControl;
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_types::{ChecksumAlgorithm, Timestamp};
 use std::net::SocketAddr;
@@ -20,6 +22,9 @@ use tokio_util::sync::CancellationToken;
 
 /// 2026-01-02T03:04:05.678Z
 pub const NOW: Timestamp = Timestamp(1_767_323_045_678_000);
+
+/// The answer to everything that the gateway passes on to its node.
+const NO_NODE: &str = "this gateway has no node";
 
 struct FixedProbe;
 
@@ -112,7 +117,7 @@ impl World {
             clock: Arc::clone(&clock) as _,
             random: Arc::new(OsRandom),
             probe: Arc::new(FixedProbe),
-            control: None,
+            control: Some(Arc::new(ScriptedControl::failing(&ControlError::Refused(NO_NODE.to_owned())))),
             client_requests: Arc::default(),
         };
         let shutdown = CancellationToken::new();
