@@ -2,11 +2,14 @@
 //!
 //! A job that the caller may not see does not exist: its id gets the same answer as an unknown one.
 
+use crate::batch::api::BatchFamily;
+use crate::cluster_jobs::ClusterFamily;
 use crate::deliveries::Deliveries;
 use crate::mirrors::{self, Mirrors};
-use crate::request::{Filter, Steer, bucket_name, no_such_job, required, visible};
+use crate::request::{Family, Filter, Steer, bucket_name, no_such_job, required, split_id, visible};
 use crate::stored::StoredJobs;
-use crate::{batch, cluster_jobs, import, targets, undo};
+use crate::undo::api::UndoFamily;
+use crate::{batch, import, targets, undo};
 use esker_client::api::jobs::{DELIVERY, Job, JobPage, JobStatus, REPLICATION};
 use esker_client::api::mirrors::MIRROR;
 use esker_client::api::{Area, Call};
@@ -27,6 +30,19 @@ pub struct UserJobs {
     pub(crate) stored: StoredJobs,
     pub(crate) deliveries: Deliveries,
     pub(crate) mirrors: Mirrors,
+    pub(crate) undo: UndoFamily,
+    pub(crate) batch: BatchFamily,
+    pub(crate) cluster: ClusterFamily,
+}
+
+/// What becomes of a family's jobs when they end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    Recorded,
+    /// No row is left to show.
+    Erased,
+    /// They don't, and every request reaches them: resuming a mirror that is failing retries it at once.
+    Never,
 }
 
 impl JobApi for UserJobs {
@@ -83,69 +99,64 @@ impl UserJobs {
         call.reply(&job)
     }
 
+    /// All families, with the kinds that begin their jobs' ids. Only the first can have more than one page.
+    fn families(&self) -> [(&dyn Family, &[&str], Ending); 6] {
+        [
+            (&self.undo, &[undo::KIND], Ending::Recorded),
+            (&self.stored, &[], Ending::Recorded),
+            (&self.deliveries, &[DELIVERY, REPLICATION], Ending::Erased),
+            (&self.mirrors, &[MIRROR], Ending::Never),
+            (&self.batch, &[batch::KIND], Ending::Recorded),
+            (&self.cluster, &[""], Ending::Never),
+        ]
+    }
+
+    fn family_of(&self, id: &str) -> (&dyn Family, Ending) {
+        match self.families().into_iter().find(|(_, kinds, _)| kinds.contains(&split_id(id).0)) {
+            Some((family, _, ending)) => (family, ending),
+            // Stored jobs may be of kinds that only a newer release knows.
+            None => (&self.stored, Ending::Recorded),
+        }
+    }
+
     async fn list(&self, sender: &Sender<'_>, given: &Query) -> Result<JobPage, S3Error> {
-        let (objects, after) = (&*self.objects, given.get("after"));
-        let bucket = given.get("bucket").map(bucket_name).transpose()?;
-        let filter = Filter { bucket, with_ended: given.get("ended") == Some("true") };
-        // Only undo jobs, which are kept by bucket, need more than one page.
-        let mut page = undo::api::list(objects, sender, &filter, after).await?;
-        if after.is_none() {
-            page.jobs.extend(self.stored.list(sender, &filter).await?);
-            page.jobs.extend(self.deliveries.jobs(sender, &filter).await?);
-            page.jobs.extend(self.mirrors.jobs(sender, &filter).await?);
-            if filter.bucket.is_none() {
-                page.jobs.extend(batch::api::list(objects, sender, &filter).await?);
-                page.jobs.extend(cluster_jobs::list(objects, sender).await?);
+        let filter = Filter {
+            bucket: given.get("bucket").map(bucket_name).transpose()?,
+            with_ended: given.get("ended") == Some("true"),
+            after: given.get("after").map(str::to_owned),
+        };
+        let [(paged, ..), others @ ..] = self.families();
+        let mut page = paged.list(sender, &filter).await?;
+        if filter.after.is_none() {
+            for (family, ..) in others {
+                page.jobs.extend(family.list(sender, &filter).await?.jobs);
             }
         }
         Ok(page)
     }
 
     async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Job, S3Error> {
-        let job = match id.split_once(':') {
-            Some((undo::KIND, name)) => undo::api::show(&self.objects, sender, name).await,
-            Some((batch::KIND, name)) => batch::api::show(&self.objects, sender, name).await,
-            Some((DELIVERY | REPLICATION, _)) => {
-                let all = self.deliveries.jobs(sender, &Filter { bucket: None, with_ended: false }).await?;
-                Ok(all.into_iter().find(|job| job.id == id))
-            }
-            Some((MIRROR, _)) => {
-                let all = self.mirrors.jobs(sender, &Filter { bucket: None, with_ended: false }).await?;
-                Ok(all.into_iter().find(|job| job.id == id))
-            }
-            Some(_) => self.stored.show(sender, id).await,
-            None => Ok(cluster_jobs::list(&self.objects, sender).await?.into_iter().find(|job| job.id == id)),
-        };
-        visible(job)?.flatten().ok_or_else(no_such_job)
+        visible(self.family_of(id).0.show(sender, id).await)?.flatten().ok_or_else(no_such_job)
     }
 
     async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<Job, S3Error> {
-        let job = self.show(sender, id).await?;
-        let has_state = matches!(
-            (steer, job.state),
-            (Steer::Pause, JobStatus::Paused)
-                | (Steer::Resume, JobStatus::Running)
-                | (Steer::Cancel, JobStatus::Cancelled)
-        );
-        match id.split_once(':') {
-            None => cluster_jobs::steer(&self.objects, sender, id, steer).await?,
-            // Resuming one that is failing retries it at once.
-            Some((MIRROR, bucket)) => self.mirrors.steer(sender, bucket, steer).await?,
-            // Repeating a request is no error.
-            Some(_) if has_state => return Ok(job),
-            Some(_) if job.state.has_ended() => {
-                return Err(S3Error::message(ErrorCode::OperationAborted, "The job has already ended."));
-            }
-            Some((undo::KIND, name)) => undo::api::steer(&self.objects, sender, name, steer).await?,
-            Some((batch::KIND, name)) => batch::api::steer(&self.objects, sender, name, steer).await?,
-            // A cancelled delivery leaves no row to show.
-            Some((DELIVERY | REPLICATION, _)) if steer == Steer::Cancel => {
-                self.deliveries.steer(sender, id, steer).await?;
-                return Ok(Job { state: JobStatus::Cancelled, actions: Vec::new(), ..job });
-            }
-            Some((DELIVERY | REPLICATION, _)) => self.deliveries.steer(sender, id, steer).await?,
-            Some(_) => self.stored.steer(sender, id, steer).await?,
+        let (job, (family, ending)) = (self.show(sender, id).await?, self.family_of(id));
+        let state = match steer {
+            Steer::Pause => JobStatus::Paused,
+            Steer::Resume => JobStatus::Running,
+            Steer::Cancel => JobStatus::Cancelled,
+        };
+        // Repeating a request is no error.
+        if job.state == state && ending != Ending::Never {
+            return Ok(job);
         }
-        self.show(sender, id).await
+        if job.state.has_ended() {
+            return Err(S3Error::message(ErrorCode::OperationAborted, "The job has already ended."));
+        }
+        family.steer(sender, id, steer).await?;
+        match (steer, ending) {
+            (Steer::Cancel, Ending::Erased) => Ok(Job { state, actions: Vec::new(), ..job }),
+            _ => self.show(sender, id).await,
+        }
     }
 }

@@ -1,8 +1,9 @@
 //! The cluster's own jobs in the list of all. They never end and have no rows; whoever may see the status sees them.
 
-use crate::request::{Steer, visible};
+use crate::request::{Family, Filter, Steer, visible};
+use async_trait::async_trait;
 use esker_access::Action;
-use esker_client::api::jobs::{Job, JobStatus, LIFECYCLE};
+use esker_client::api::jobs::{Job, JobPage, JobStatus, LIFECYCLE};
 use esker_cluster::stripe::NodeReport;
 use esker_index::command::{PutHistory, SetErasure};
 use esker_index::outcome::Refusal;
@@ -14,6 +15,7 @@ use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use std::sync::Arc;
 
 /// Background erasure coding, which each storage node does for its own replicas.
 const CODING: &str = "coding";
@@ -38,33 +40,69 @@ const LEADER_KINDS: [&str; 14] = [
     "account-quotas",
 ];
 
-pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<Job>, S3Error> {
-    if visible(sender.may_operate(Action::GetStatus))?.is_none() {
-        return Ok(Vec::new());
+#[derive(Clone)]
+pub(crate) struct ClusterFamily(pub(crate) Arc<Objects>);
+
+#[async_trait]
+impl Family for ClusterFamily {
+    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
+        let objects = &*self.0;
+        if filter.bucket.is_some() || visible(sender.may_operate(Action::GetStatus))?.is_none() {
+            return Ok(JobPage::default());
+        }
+        let (mut garbage, mut repairs) = (0, 0);
+        for group in objects.metadata.groups().await?.open() {
+            let summary = objects.metadata.ask(group, GetGroupSummary).await?;
+            (garbage, repairs) = (garbage + summary.garbage_entries, repairs + summary.repairs);
+        }
+        let job = |kind: &str, remaining| Job {
+            id: kind.to_owned(),
+            kind: kind.to_owned(),
+            remaining,
+            ..Job::default()
+        };
+        let pause = lifecycle_pause(objects).await?;
+        let leaders = LEADER_KINDS.iter().map(|&kind| match kind {
+            LIFECYCLE if pause.is_some() => Job {
+                state: JobStatus::Paused,
+                reason: pause.clone(),
+                actions: vec!["resume".to_owned()],
+                ..job(kind, None)
+            },
+            _ => job(kind, (kind == "garbage").then_some(garbage)),
+        });
+        // Each storage node repairs its own replicas, outside the runner.
+        Ok(JobPage {
+            jobs: leaders.chain([job("repair", Some(repairs))]).chain(coding(objects).await?).collect(),
+            next: None,
+        })
     }
-    let (mut garbage, mut repairs) = (0, 0);
-    for group in objects.metadata.groups().await?.open() {
-        let summary = objects.metadata.ask(group, GetGroupSummary).await?;
-        (garbage, repairs) = (garbage + summary.garbage_entries, repairs + summary.repairs);
+
+    /// Only coding can be paused: the others keep data safe, or free its space.
+    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
+        let objects = &*self.0;
+        let refusal = match (id, steer) {
+            (CODING, Steer::Pause | Steer::Resume) => {
+                sender.may_operate(Action::ChangeSettings)?;
+                let change = SetErasure { paused: Some(steer == Steer::Pause), ..SetErasure::default() };
+                return objects
+                    .metadata
+                    .propose(GroupId::DIRECTORY, change.into(), None)
+                    .await
+                    .map(drop)
+                    .map_err(s3_error);
+            }
+            (LIFECYCLE, Steer::Resume) => {
+                sender.may_operate(Action::ChangeSettings)?;
+                return resume_lifecycle(objects).await;
+            }
+            (CODING, Steer::Cancel) => {
+                "Coding can't be cancelled. Pause it, or use esker admin cluster set --erasure off."
+            }
+            _ => "The cluster's own jobs can't be paused or cancelled.",
+        };
+        Err(S3Error::message(ErrorCode::InvalidRequest, refusal))
     }
-    let job = |kind: &str, remaining| Job {
-        id: kind.to_owned(),
-        kind: kind.to_owned(),
-        remaining,
-        ..Job::default()
-    };
-    let pause = lifecycle_pause(objects).await?;
-    let leaders = LEADER_KINDS.iter().map(|&kind| match kind {
-        LIFECYCLE if pause.is_some() => Job {
-            state: JobStatus::Paused,
-            reason: pause.clone(),
-            actions: vec!["resume".to_owned()],
-            ..job(kind, None)
-        },
-        _ => job(kind, (kind == "garbage").then_some(garbage)),
-    });
-    // Each storage node repairs its own replicas, outside the runner.
-    Ok(leaders.chain([job("repair", Some(repairs))]).chain(coding(objects).await?).collect())
 }
 
 /// Says which buckets' lifecycle rules are still paused by a restore, if any are.
@@ -125,34 +163,4 @@ async fn coding(objects: &Objects) -> Result<Option<Job>, S3Error> {
         actions: vec![action.to_owned()],
         ..Job::default()
     }))
-}
-
-/// Only coding can be paused: the others keep data safe, or free its space.
-pub(crate) async fn steer(
-    objects: &Objects,
-    sender: &Sender<'_>,
-    id: &str,
-    steer: Steer,
-) -> Result<(), S3Error> {
-    let refusal = match (id, steer) {
-        (CODING, Steer::Pause | Steer::Resume) => {
-            sender.may_operate(Action::ChangeSettings)?;
-            let change = SetErasure { paused: Some(steer == Steer::Pause), ..SetErasure::default() };
-            return objects
-                .metadata
-                .propose(GroupId::DIRECTORY, change.into(), None)
-                .await
-                .map(drop)
-                .map_err(s3_error);
-        }
-        (LIFECYCLE, Steer::Resume) => {
-            sender.may_operate(Action::ChangeSettings)?;
-            return resume_lifecycle(objects).await;
-        }
-        (CODING, Steer::Cancel) => {
-            "Coding can't be cancelled. Pause it, or use esker admin cluster set --erasure off."
-        }
-        _ => "The cluster's own jobs can't be paused or cancelled.",
-    };
-    Err(S3Error::message(ErrorCode::InvalidRequest, refusal))
 }

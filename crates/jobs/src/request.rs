@@ -1,6 +1,7 @@
 //! What every kind needs to answer a request of the API: its parameters, and decisions about its sender.
 
-use esker_client::api::jobs::JobStatus;
+use async_trait::async_trait;
+use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_objects::authorize::{Allowed, Sender};
 use esker_objects::observer::audited;
 use esker_s3::request::operation::{CreateBucket, UndoAction, UndoJobs};
@@ -20,9 +21,32 @@ pub(crate) enum Steer {
 }
 
 /// Which jobs a list has.
+#[derive(Default)]
 pub(crate) struct Filter {
     pub(crate) bucket: Option<BucketName>,
     pub(crate) with_ended: bool,
+    /// The `next` of the previous page.
+    pub(crate) after: Option<String>,
+}
+
+/// Kinds of job that are kept in the same way. Each family decides who may see and steer its own.
+#[async_trait]
+pub(crate) trait Family: Sync {
+    /// The jobs that the sender may see.
+    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error>;
+
+    /// A job, if the sender may see it.
+    async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
+        Ok(self.list(sender, &Filter::default()).await?.jobs.into_iter().find(|job| job.id == id))
+    }
+
+    /// Changes the state of a job that the sender may see.
+    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error>;
+}
+
+/// A job's kind, and its name within that. The ids of the cluster's own jobs have no kind.
+pub(crate) fn split_id(id: &str) -> (&str, &str) {
+    id.split_once(':').unwrap_or(("", id))
 }
 
 pub(crate) fn required<'a>(given: &'a Query, name: &'static str) -> Result<&'a str, S3Error> {

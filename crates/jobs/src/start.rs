@@ -3,6 +3,8 @@
 use crate::account_quotas::AccountQuotas;
 use crate::api::UserJobs;
 use crate::batch::Batch;
+use crate::batch::api::BatchFamily;
+use crate::cluster_jobs::ClusterFamily;
 use crate::deliveries::{Deliveries, Sinks};
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
 use crate::feeds::Feeds;
@@ -21,6 +23,7 @@ use crate::snapshots::Snapshots;
 use crate::stored::StoredJobs;
 use crate::stripes::Stripes;
 use crate::undo::Undo;
+use crate::undo::api::UndoFamily;
 use crate::unfinished_buckets::UnfinishedBuckets;
 use crate::usage::Usage;
 use crate::usage_history::UsageHistory;
@@ -92,7 +95,16 @@ impl Jobs {
         self.share(stored.clone(), pacer.clone());
         self.share(deliveries.clone(), pacer.clone());
         self.share(mirrors.clone(), pacer);
-        UserJobs { objects, stored, deliveries, mirrors }
+        let (undo, batch) = (UndoFamily(objects.clone()), BatchFamily(objects.clone()));
+        UserJobs {
+            cluster: ClusterFamily(objects.clone()),
+            objects,
+            stored,
+            deliveries,
+            mirrors,
+            undo,
+            batch,
+        }
     }
 
     /// Starts the cluster's own jobs on the current runtime. They run until `stop` is cancelled.

@@ -144,7 +144,7 @@ async fn skip(cx: Context<'_>, id: &str, given: &Query) -> Result<Option<Skipped
     audited(|notes| {
         notes.resource = Some(format!("{} {id} {bucket}", if all { "skip all" } else { "skip" }));
     });
-    let mut deliveries = cx.deliveries.list().await?;
+    let mut deliveries = cx.deliveries.statuses().await?;
     deliveries.retain(|status| target_of(status) == id && status.name == bucket);
     if all && deliveries.iter().any(|status| status.replication.is_some()) {
         // One for each destination.
@@ -196,7 +196,7 @@ async fn list(cx: Context<'_>, given: &Query) -> Result<Vec<Target>, S3Error> {
     for (id, record) in objects.targets(&prefix).await? {
         targets.insert(id.clone(), describe(objects, &id, Some(record)));
     }
-    for status in cx.deliveries.list().await?.iter().filter(|status| status.target.starts_with(&prefix)) {
+    for status in cx.deliveries.statuses().await?.iter().filter(|status| status.target.starts_with(&prefix)) {
         let target =
             targets.entry(target_of(status).to_owned()).or_insert_with_key(|id| describe(objects, id, None));
         target.deliveries.push(delivery(status, objects.now()));
@@ -207,7 +207,7 @@ async fn list(cx: Context<'_>, given: &Query) -> Result<Vec<Target>, S3Error> {
 async fn show(cx: Context<'_>, id: &str) -> Result<Target, S3Error> {
     let objects = cx.objects;
     let mut target = describe(objects, id, objects.target(id).await?);
-    for status in cx.deliveries.list().await?.iter().filter(|status| target_of(status) == id) {
+    for status in cx.deliveries.statuses().await?.iter().filter(|status| target_of(status) == id) {
         target.deliveries.push(delivery(status, objects.now()));
     }
     Ok(target)

@@ -3,10 +3,11 @@
 use super::courier::Recipient as _;
 use super::messages::Composer;
 use super::{Deliveries, DeliveryId, replication};
-use crate::request::{Filter, Steer, no_such_job, visible};
+use crate::request::{Family, Filter, Steer, no_such_job, visible};
 use crate::telemetry::DELIVERY_GAPS_TOTAL;
+use async_trait::async_trait;
 use esker_access::Action;
-use esker_client::api::jobs::{Job, JobFailure, JobStatus};
+use esker_client::api::jobs::{Job, JobFailure, JobPage, JobStatus};
 use esker_client::api::targets::Skipped;
 use esker_client::{Client, Error};
 use esker_index::command::DeliveryChange;
@@ -30,7 +31,7 @@ impl Deliveries {
     }
 
     /// All deliveries. The caller has authorized that, as for the next two.
-    pub(crate) async fn list(&self) -> Result<Vec<DeliveryStatus>, S3Error> {
+    pub(crate) async fn statuses(&self) -> Result<Vec<DeliveryStatus>, S3Error> {
         Ok(self.all().await?.into_iter().map(|(_, status)| status).collect())
     }
 
@@ -121,21 +122,26 @@ impl Deliveries {
             Some(Skipped { event: change.name().to_owned(), key, version_id })
         }))
     }
+}
 
-    /// The deliveries as jobs, if the sender may see them.
-    pub(crate) async fn jobs(&self, sender: &Sender<'_>, filter: &Filter) -> Result<Vec<Job>, S3Error> {
+#[async_trait]
+impl Family for Deliveries {
+    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
         let may_see =
             sender.may_operate(Action::GetStatus).or_else(|_| sender.may_operate(Action::ManageTargets));
         if visible(may_see)?.is_none() {
-            return Ok(Vec::new());
+            return Ok(JobPage::default());
         }
         let all = self.all().await?;
         let chosen =
             all.iter().filter(|(id, _)| filter.bucket.as_ref().is_none_or(|bucket| *bucket == id.name));
-        Ok(chosen.map(|(id, status)| shown(id, status, wait_reason(&all, status))).collect())
+        Ok(JobPage {
+            jobs: chosen.map(|(id, status)| shown(id, status, wait_reason(&all, status))).collect(),
+            next: None,
+        })
     }
 
-    pub(crate) async fn steer(&self, sender: &Sender<'_>, job: &str, steer: Steer) -> Result<(), S3Error> {
+    async fn steer(&self, sender: &Sender<'_>, job: &str, steer: Steer) -> Result<(), S3Error> {
         sender.may_operate(Action::ManageTargets)?;
         let found = self.all().await?.into_iter().find(|(id, _)| id.to_string() == job);
         let (id, status) = found.ok_or_else(no_such_job)?;

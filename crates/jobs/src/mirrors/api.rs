@@ -34,7 +34,7 @@ pub(crate) async fn answer(
     given: &Query,
 ) -> Result<String, S3Error> {
     let bucket = match call {
-        Call::ListMirrors => return call.reply(&all.list().await?),
+        Call::ListMirrors => return call.reply(&all.overview().await?),
         Call::ListSources => {
             let name = required(given, "target")?;
             let found = remote::buckets(all.deliveries.store_client(&all.target(name)?).await?, name).await?;

@@ -1,10 +1,11 @@
 //! Mirrors as the APIs show them.
 
 use super::{Mirrors, warnings};
-use crate::request::{Filter, Steer, actions, bucket_name, visible};
+use crate::request::{Family, Filter, Steer, actions, bucket_name, split_id, visible};
+use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::Held;
-use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::api::mirrors::{Keep, MIRROR, Mirror, MirrorList, MirrorState, SourceSetting};
 use esker_index::command::MirrorChange;
 use esker_index::query::{ListMirrors, MirrorStatus};
@@ -72,7 +73,7 @@ fn may_see(sender: &Sender<'_>) -> Result<(), S3Error> {
 
 impl Mirrors {
     /// The buckets that follow a source, by name, and all warnings.
-    pub(super) async fn list(&self) -> Result<MirrorList, S3Error> {
+    pub(super) async fn overview(&self) -> Result<MirrorList, S3Error> {
         let mut all = Vec::new();
         for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
             all.extend(self.objects.metadata.ask(group, ListMirrors {}).await?);
@@ -83,24 +84,29 @@ impl Mirrors {
         all.sort_by_key(|status| !status.record.warnings.is_split());
         Ok(MirrorList { mirrors, warnings: all.iter().flat_map(warnings).collect() })
     }
+}
 
-    /// The mirrors as jobs, if the sender may see them.
-    pub(crate) async fn jobs(&self, sender: &Sender<'_>, filter: &Filter) -> Result<Vec<Job>, S3Error> {
+#[async_trait]
+impl Family for Mirrors {
+    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
         if visible(may_see(sender))?.is_none() {
-            return Ok(Vec::new());
+            return Ok(JobPage::default());
         }
         let is_wanted =
             |mirror: &Mirror| filter.bucket.as_ref().is_none_or(|name| name.as_str() == mirror.bucket);
-        Ok(self.list().await?.mirrors.into_iter().filter(is_wanted).map(job).collect())
+        Ok(JobPage {
+            jobs: self.overview().await?.mirrors.into_iter().filter(is_wanted).map(job).collect(),
+            next: None,
+        })
     }
 
-    pub(crate) async fn steer(&self, sender: &Sender<'_>, bucket: &str, steer: Steer) -> Result<(), S3Error> {
+    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
         sender.may_operate(Action::ManageMirrors)?;
         if steer == Steer::Cancel {
             let message = "A mirror ends with `esker mirror promote`, or while it is filling with `esker mirror discard`.";
             return Err(S3Error::message(ErrorCode::InvalidRequest, message));
         }
-        let route = self.objects.fresh_route(&bucket_name(bucket)?).await?;
+        let route = self.objects.fresh_route(&bucket_name(split_id(id).1)?).await?;
         self.change(route, MirrorChange::Pause(steer == Steer::Pause)).await?;
         self.hurry(route);
         Ok(())

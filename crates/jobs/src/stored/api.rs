@@ -2,10 +2,11 @@
 
 use super::fillers::is_filler;
 use super::{CREATOR_BYTES_MAX, Parameters, Prepared, Stored, StoredJobs, kind_named, name};
-use crate::request::{Filter, Steer, actions, no_such_job, visible};
+use crate::request::{Family, Filter, Steer, actions, no_such_job, visible};
+use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::import::FINISH;
-use esker_client::api::jobs::{self as reply, Job, JobFailure};
+use esker_client::api::jobs::{self as reply, Job, JobFailure, JobPage};
 use esker_client::api::{Call, Input};
 use esker_index::command::{ChangeJob, StartJob};
 use esker_index::outcome::Refusal;
@@ -102,7 +103,27 @@ impl StoredJobs {
         })
     }
 
-    pub(crate) async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<Vec<Job>, S3Error> {
+    async fn get(&self, id: &str) -> Result<Option<(GroupId, JobRecord)>, S3Error> {
+        let number = id.split_once(':').and_then(|(_, number)| u32::from_str_radix(number, 16).ok());
+        let Some(job) = number.map(JobId) else { return Ok(None) };
+        let mut failure = None;
+        for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
+            match self.objects.metadata.ask(group, GetJob { job }).await {
+                Ok(Some(record)) if name(&record) == id && !record.has_expired(self.objects.now()) => {
+                    return Ok(Some((group, record)));
+                }
+                Ok(_) => {}
+                // The job may be in a group that answers.
+                Err(error) => failure = Some(error),
+            }
+        }
+        failure.map_or(Ok(None), Err)
+    }
+}
+
+#[async_trait]
+impl Family for StoredJobs {
+    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
         let (mut shown, now) = (Vec::new(), self.objects.now());
         let account = sender.caller.principal.account().map(|account| account.id.to_string());
         for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
@@ -124,17 +145,16 @@ impl StoredJobs {
                 }
             }
         }
-        Ok(shown)
+        Ok(JobPage { jobs: shown, next: None })
     }
 
-    pub(crate) async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
+    async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
         let Some((group, record)) = self.get(id).await? else { return Ok(None) };
         may_see(sender, Stored::decode(group, record.clone()).ok().as_ref()).await?;
         Ok(Some(describe(record)))
     }
 
-    /// The caller has checked that the sender may see the job.
-    pub(crate) async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
+    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
         let (group, record) = self.get(id).await?.ok_or_else(no_such_job)?;
         let job = record.id;
         match Stored::decode(group, record) {
@@ -152,23 +172,6 @@ impl StoredJobs {
             let _ = self.handovers.send((group, job));
         }
         Ok(())
-    }
-
-    async fn get(&self, id: &str) -> Result<Option<(GroupId, JobRecord)>, S3Error> {
-        let number = id.split_once(':').and_then(|(_, number)| u32::from_str_radix(number, 16).ok());
-        let Some(job) = number.map(JobId) else { return Ok(None) };
-        let mut failure = None;
-        for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
-            match self.objects.metadata.ask(group, GetJob { job }).await {
-                Ok(Some(record)) if name(&record) == id && !record.has_expired(self.objects.now()) => {
-                    return Ok(Some((group, record)));
-                }
-                Ok(_) => {}
-                // The job may be in a group that answers.
-                Err(error) => failure = Some(error),
-            }
-        }
-        failure.map_or(Ok(None), Err)
     }
 }
 

@@ -1,7 +1,10 @@
 //! Undo jobs in the API for all jobs, with the permissions of `?esker-jobs`.
 
 use super::KIND;
-use crate::request::{Filter, Steer, actions, authorize, authorize_prefix, no_such_job, visible};
+use crate::request::{
+    Family, Filter, Steer, actions, authorize, authorize_prefix, no_such_job, split_id, visible,
+};
+use async_trait::async_trait;
 use esker_client::api::jobs::{Job, JobFailure, JobPage, JobStatus};
 use esker_index::query::{ListDirectory, ListUndoJobs};
 use esker_index::records::{DirectoryState, UndoJob, UndoState};
@@ -14,34 +17,54 @@ use esker_s3::request::operation::ListBuckets;
 use esker_s3::times::format_iso8601;
 use esker_types::{BucketName, FormatLevel, GroupId};
 use futures::future::try_join_all;
+use std::sync::Arc;
 
 /// A page has the jobs of so many buckets.
 const BUCKETS_PER_PAGE: usize = 50;
 const DIRECTORY_PAGE: usize = 1_000;
 
-pub(crate) async fn list(
-    objects: &Objects,
-    sender: &Sender<'_>,
-    filter: &Filter,
-    after: Option<&str>,
-) -> Result<JobPage, S3Error> {
-    let buckets = match &filter.bucket {
-        Some(name) => vec![(name.clone(), objects.fresh_route(name).await?)],
-        None => own_buckets(objects, sender, after).await?,
-    };
-    let next = buckets.get(BUCKETS_PER_PAGE - 1).map(|(name, _)| name.to_string());
-    let of_bucket = |(name, route): (BucketName, Route)| async move {
-        let mut shown = Vec::new();
-        for job in read(objects, route, None).await? {
-            if (filter.with_ended || !job.state.has_ended())
-                && visible(admit(sender, &name, route, &job).await)?.is_some()
-            {
-                shown.push(describe(&name, &job)?);
+#[derive(Clone)]
+pub(crate) struct UndoFamily(pub(crate) Arc<Objects>);
+
+#[async_trait]
+impl Family for UndoFamily {
+    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
+        let objects = &*self.0;
+        let buckets = match &filter.bucket {
+            Some(name) => vec![(name.clone(), objects.fresh_route(name).await?)],
+            None => own_buckets(objects, sender, filter.after.as_deref()).await?,
+        };
+        let next = buckets.get(BUCKETS_PER_PAGE - 1).map(|(name, _)| name.to_string());
+        let of_bucket = |(name, route): (BucketName, Route)| async move {
+            let mut shown = Vec::new();
+            for job in read(objects, route, None).await? {
+                if (filter.with_ended || !job.state.has_ended())
+                    && visible(admit(sender, &name, route, &job).await)?.is_some()
+                {
+                    shown.push(describe(&name, &job)?);
+                }
             }
-        }
-        Ok::<_, S3Error>(shown)
-    };
-    Ok(JobPage { jobs: try_join_all(buckets.into_iter().map(of_bucket)).await?.concat(), next })
+            Ok::<_, S3Error>(shown)
+        };
+        Ok(JobPage { jobs: try_join_all(buckets.into_iter().map(of_bucket)).await?.concat(), next })
+    }
+
+    async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
+        let (objects, name) = (&*self.0, split_id(id).1);
+        let found = find(objects, sender, name).await?;
+        found.map(|(allowed, _, job)| describe(&allowed.bucket()?.name, &job)).transpose()
+    }
+
+    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
+        let (objects, name) = (&*self.0, split_id(id).1);
+        let (allowed, route, job) = find(objects, sender, name).await?.ok_or_else(no_such_job)?;
+        let state = match steer {
+            Steer::Pause => UndoState::Paused(None),
+            Steer::Resume => UndoState::Running,
+            Steer::Cancel => UndoState::Cancelled,
+        };
+        objects.set_undo_state(&allowed, route, &job, state).await
+    }
 }
 
 /// Admits a sender who may see a job that was read along this route.
@@ -117,26 +140,6 @@ async fn find<'a>(
     let route = objects.fresh_route(&bucket).await?;
     let Some(job) = read(objects, route, Some(number)).await?.pop() else { return Ok(None) };
     Ok(Some((admit(sender, &bucket, route, &job).await?, route, job)))
-}
-
-pub(crate) async fn show(objects: &Objects, sender: &Sender<'_>, name: &str) -> Result<Option<Job>, S3Error> {
-    let found = find(objects, sender, name).await?;
-    found.map(|(allowed, _, job)| describe(&allowed.bucket()?.name, &job)).transpose()
-}
-
-pub(crate) async fn steer(
-    objects: &Objects,
-    sender: &Sender<'_>,
-    name: &str,
-    steer: Steer,
-) -> Result<(), S3Error> {
-    let (allowed, route, job) = find(objects, sender, name).await?.ok_or_else(no_such_job)?;
-    let state = match steer {
-        Steer::Pause => UndoState::Paused(None),
-        Steer::Resume => UndoState::Running,
-        Steer::Cancel => UndoState::Cancelled,
-    };
-    objects.set_undo_state(&allowed, route, &job, state).await
 }
 
 fn describe(bucket: &BucketName, job: &UndoJob) -> Result<Job, S3Error> {
