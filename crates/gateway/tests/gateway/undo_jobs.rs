@@ -261,6 +261,8 @@ async fn what_is_wrong_or_too_new_is_refused_and_leaves_no_job() {
         ("POST", "esker-jobs=&action=start&to=1&base=9", 400),
         ("POST", "esker-jobs=&action=stop&id=1", 400),
         ("POST", "esker-jobs=&action=pause", 400),
+        ("POST", "esker-jobs=&action=start&to=1&id=1", 400),
+        ("POST", "esker-jobs=&action=reverse&id=1&to=1", 400),
         ("POST", "esker-jobs=&action=pause&id=1", 404),
         ("POST", "esker-history=", 400),
         ("POST", "esker-history=&days=0", 400),

@@ -30,7 +30,10 @@ pub(super) fn parse(
         // A misspelt `prefix` would undo the whole bucket.
         let parameters: &[&str] = match name {
             "esker-undo" => &["to", "base", "prefix", "after"],
-            "esker-jobs" => &["action", "id", "to", "base", "prefix", "planned", "incomplete"],
+            "esker-jobs" => match action(query)? {
+                UndoAction::Start { .. } => &["action", "to", "base", "prefix", "planned", "incomplete"],
+                _ => &["action", "id", "prefix"],
+            },
             // Released commands send an empty prefix.
             "esker-history" if query.get("prefix") == Some("") => &["days", "rules", "prefix"],
             "esker-history" => &["days", "rules"],
