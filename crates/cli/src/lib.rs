@@ -11,6 +11,7 @@ mod ca_file;
 mod changes;
 mod context;
 mod error;
+mod follow;
 pub mod format;
 mod host;
 mod identities;

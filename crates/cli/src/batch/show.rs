@@ -2,6 +2,7 @@
 
 use super::control::Control;
 use super::failures;
+use crate::follow::{across_outage, until_stopped};
 use crate::format::{align_right, table};
 use crate::report::Report;
 use crate::{Error, terminal};
@@ -12,9 +13,6 @@ use esker_s3::xml::Element;
 use serde::Serialize;
 use serde_json::json;
 use std::fmt;
-use std::time::Duration;
-
-const POLL: Duration = Duration::from_millis(250);
 
 /// A job as a list shows it. Lists are sorted by its first fields.
 #[derive(Serialize, PartialEq, Eq, PartialOrd, Ord)]
@@ -136,24 +134,23 @@ pub(super) async fn show(control: &Control, id: &str) -> Result<Report, Error> {
 /// Shows a job's progress until it ends. It is an error unless every task succeeded.
 pub(super) async fn follow(control: &Control, id: &str) -> Result<Report, Error> {
     let mut bar = None;
-    loop {
-        let details = details(control, id).await.map_err(|error| Error::WithHint {
-            error: Box::new(error),
-            hint: format!("The job goes on in the store; see `esker batch show {id}`."),
-        })?;
+    let is_running = |details: &Details| {
         let Job { tasks, succeeded, failed, .. } = details.job;
-        if details.job.status == "Complete" && failed == 0 {
-            return Ok(Report::new(details.to_string(), &details));
-        }
-        if details.has_ended() {
-            let why = format!("the job did not do all that was asked\n{}", details.to_string().trim_end());
-            return Ok(Report::new("", &details).failing(Error::Failed(why)));
-        }
         if tasks > 0 {
             let bar = bar.get_or_insert_with(|| terminal::progress(Some(tasks), "tasks"));
             bar.set_length(tasks);
             bar.set_position(succeeded + failed);
         }
-        tokio::time::sleep(POLL).await;
+        !details.has_ended()
+    };
+    let read = || details(control, id);
+    let hint =
+        |error: Error| error.with_hint(format!("The job goes on in the store; see `esker batch show {id}`."));
+    let first = across_outage(&read).await.map_err(hint)?;
+    let details = until_stopped(first, read, is_running).await.map_err(hint)?;
+    if details.job.status == "Complete" && details.job.failed == 0 {
+        return Ok(Report::new(details.to_string(), &details));
     }
+    let why = format!("the job did not do all that was asked\n{}", details.to_string().trim_end());
+    Ok(Report::new("", &details).failing(Error::Failed(why)))
 }

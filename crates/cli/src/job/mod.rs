@@ -1,23 +1,20 @@
 //! `esker job`: lists, watches and steers jobs of every kind. Commands that start one use [`start`] and [`finish`].
 
 use crate::context::Context;
+use crate::follow::until_stopped;
 use crate::format::{align_right, table};
 use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, batch, terminal};
 use clap::Subcommand;
+use esker_client::Client;
 use esker_client::api::import::FINISH;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
-use esker_client::{Client, Policy};
 use esker_s3::printable::printable;
 use serde_json::json;
 use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::io::IsTerminal as _;
-use std::time::Duration;
-
-/// A watch asks again after the first pause, and doubles it up to the second.
-const POLL: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
 pub(crate) const HELP: &str = "\
 Examples:
@@ -214,22 +211,14 @@ async fn watch(client: &Client, job: Job) -> Result<Job, Error> {
 }
 
 /// Waits until a job stops running, across elections and restarts. `observe` gets each state of the running job.
-pub(crate) async fn follow(
-    client: &Client,
-    mut job: Job,
-    mut observe: impl FnMut(&Job),
-) -> Result<Job, Error> {
-    let (client, mut pause) = (client.clone().with_policy(Policy::BULK), POLL.0);
-    while job.state == JobStatus::Running {
-        observe(&job);
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(POLL.1);
-        job = client.job(&job.id).await.map_err(|error| Error::WithHint {
-            error: Box::new(error.into()),
-            hint: format!("the job may still be running; see esker job show {}", job.id),
-        })?;
-    }
-    Ok(job)
+pub(crate) async fn follow(client: &Client, job: Job, mut observe: impl FnMut(&Job)) -> Result<Job, Error> {
+    let id = &job.id.clone();
+    let read = || async move { client.job(id).await.map_err(Error::from) };
+    let stopped =
+        until_stopped(job, read, |job| (job.state == JobStatus::Running).then(|| observe(job)).is_some());
+    stopped
+        .await
+        .map_err(|error| error.with_hint(format!("the job may still be running; see esker job show {id}")))
 }
 
 fn unfinished(job: &Job) -> Error {

@@ -4,6 +4,7 @@ use super::plan::{self, Outcome};
 use super::requests::{ask, classify, get, post};
 use super::{Undo, confirm, warnings};
 use crate::context::Context;
+use crate::follow::{across_outage, until_stopped};
 use crate::location::Location;
 use crate::report::{Format, Report};
 use crate::{Error, terminal};
@@ -12,13 +13,6 @@ use comfy_table::{Table, presets::NOTHING};
 use esker_client::Client;
 use esker_client::api::{Effect, JobState, Skipped, SkippedPage, UndoJob, UndoJobs, UndoStep};
 use esker_s3::printable::printable;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
-
-/// Between two looks at a running job.
-const POLL: Duration = Duration::from_millis(100);
-/// How long the store may be away, for a restart or an election, before the command stops watching.
-const OUTAGE_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Verb {
@@ -70,11 +64,11 @@ pub(super) async fn run(cx: &Context, verb: Verb, given: &Undo) -> Result<Report
             return Ok(Report::new(table(&listed.jobs), &listed));
         }
         Verb::Pause | Verb::Cancel => return Ok(shown(&ask(client, change).await?)),
-        Verb::Watch => read(client, location, id).await?,
+        Verb::Watch => across_outage(&|| read(client, location, id)).await?,
         Verb::Resume => ask(client, change).await?,
         Verb::Reverse => {
             if !given.yes {
-                let keys = read(client, location, id).await?.undone();
+                let keys = across_outage(&|| read(client, location, id)).await?.undone();
                 confirm(&format!(
                     "The {keys} keys that job {id} changed return to what they were before it.\n"
                 ))?;
@@ -85,27 +79,15 @@ pub(super) async fn run(cx: &Context, verb: Verb, given: &Undo) -> Result<Report
     follow(cx, location, job, given).await
 }
 
-/// Reads a job, and sits out a restart or an election.
 async fn read(client: &Client, location: &Location, id: u64) -> Result<UndoJob, Error> {
-    let (begun, mut has_said) = (Instant::now(), false);
-    loop {
-        match client.json(get(location, "esker-jobs").query("id", id)).await {
-            Err(error) if error.is_transient() && begun.elapsed() < OUTAGE_MAX => {
-                if !std::mem::replace(&mut has_said, true) {
-                    terminal::note(&format!("{error}; trying again"));
-                }
-                sleep(POLL).await;
-            }
-            answer => return answer.map_err(|error| classify(client, error)),
-        }
-    }
+    ask(client, get(location, "esker-jobs").query("id", id)).await
 }
 
 /// Waits for a job to end and reports what it did, unless the user does not want to wait.
 pub(super) async fn follow(
     cx: &Context,
     location: &Location,
-    mut job: UndoJob,
+    job: UndoJob,
     given: &Undo,
 ) -> Result<Report, Error> {
     if given.detach {
@@ -119,11 +101,12 @@ pub(super) async fn follow(
         ));
     }
     let bar = terminal::progress(job.planned, "keys");
-    while job.state == JobState::Running {
+    let is_running = |job: &UndoJob| {
         bar.set_position(job.undone() + job.skipped());
-        sleep(POLL).await;
-        job = read(&cx.client, location, job.id).await?;
-    }
+        job.state == JobState::Running
+    };
+    let id = job.id;
+    let job = until_stopped(job, || read(&cx.client, location, id), is_running).await?;
     let hint = match job.state {
         JobState::Done => {
             return Ok(plan::result(
