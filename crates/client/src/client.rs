@@ -1,14 +1,14 @@
 //! Sends a request until it has an outcome: signs each attempt, enforces the deadlines, retries, follows redirects.
 
 use crate::network::Network;
-use crate::retry::{jittered, retry_after};
+use crate::retry::retry_after;
 use crate::transport::root_cause;
 use crate::{
     Body, Credentials, Endpoint, Error, Fields as _, Policy, Proxies, Refusal, Request, Transport,
     TransportError,
 };
 use bytes::Bytes;
-use esker_env::{Clock as _, OsDisk, SystemClock};
+use esker_env::{Backoff, Clock as _, OsDisk, OsRandom, SystemClock};
 use esker_s3::xml::Element;
 use esker_tls::ClientTls;
 use http::header::{HOST, LOCATION, USER_AGENT};
@@ -175,7 +175,7 @@ impl Client {
         let (endpoint, target, region) =
             (self.endpoint.clone(), request.target.clone(), self.region().to_owned());
         let mut route = Route { endpoint, target, region, redirects: 0, is_region_corrected: false };
-        let mut pauses = self.policy.pauses_millis.iter().copied().map(Duration::from_millis);
+        let mut backoff = self.policy.backoff;
         let mut is_in_doubt = false;
         loop {
             let begun = Instant::now();
@@ -205,9 +205,11 @@ impl Client {
                 Err(error) => (self.may_retry(error, is_repeatable), Duration::ZERO),
             };
             let pause =
-                pauses.next().filter(|_| can_resend && should_retry).map(|pause| pause.max(pause_min));
+                backoff.next_pause().filter(|_| can_resend && should_retry).map(|pause| pause.max(pause_min));
             // Within the process nothing is random, so that simulations stay reproducible.
-            match pause.map(|pause| if self.endpoint.is_some() { jittered(pause) } else { pause }) {
+            let jitter =
+                |pause| if self.endpoint.is_some() { Backoff::jitter(pause, &OsRandom) } else { pause };
+            match pause.map(jitter) {
                 Some(pause) if Instant::now() + pause < deadline => sleep(pause).await,
                 _ => {
                     let endpoint = route.endpoint.map_or_else(|| self.endpoint(), |it| it.to_string());

@@ -1,6 +1,6 @@
 //! Deadlines, and how often a request is retried.
 
-use esker_env::{OsRandom, Random as _};
+use esker_env::Backoff;
 use http::HeaderMap;
 use http::header::RETRY_AFTER;
 use std::time::Duration;
@@ -15,8 +15,8 @@ pub struct Policy {
     pub idle: Duration,
     /// For a call with all its attempts. It does not cover the body of a reply that is streamed.
     pub total: Duration,
-    /// The pause before each retry, in milliseconds.
-    pub pauses_millis: &'static [u64],
+    /// The pauses before the retries.
+    pub backoff: Backoff,
 }
 
 impl Policy {
@@ -24,25 +24,20 @@ impl Policy {
     pub const INTERACTIVE: Policy = Policy {
         idle: Duration::from_secs(10),
         total: Duration::from_secs(10),
-        pauses_millis: &[100, 300, 600],
+        backoff: Backoff::millis(&[100, 300, 600]),
     };
 
     /// For long, unattended work. The pauses outlast an election or a node's restart.
     pub const BULK: Policy = Policy {
         idle: Duration::from_secs(60),
         total: Duration::from_secs(15 * 60),
-        pauses_millis: &[100, 500, 1_000, 2_000, 8_000, 20_000],
+        backoff: Backoff::millis(&[100, 500, 1_000, 2_000, 8_000, 20_000]),
     };
 
     /// A single attempt.
     pub const fn once(timeout: Duration) -> Policy {
-        Policy { idle: timeout, total: timeout, pauses_millis: &[] }
+        Policy { idle: timeout, total: timeout, backoff: Backoff::NEVER }
     }
-}
-
-/// Adds up to a quarter, so that requests that failed together are not retried together.
-pub(crate) fn jittered(pause: Duration) -> Duration {
-    pause + pause * u32::try_from(OsRandom.below(256)).unwrap_or_default() / 1024
 }
 
 /// The pause that a reply asks for.

@@ -1,5 +1,6 @@
 //! Which nodes have failed recently. This only decides whom to ask first or wait for, never what happens to data.
 
+use esker_env::Backoff;
 use esker_rpc::StorageError;
 use esker_types::NodeId;
 use std::collections::HashMap;
@@ -33,6 +34,7 @@ pub struct Health {
 
 #[derive(Clone, Copy, Debug)]
 struct Failing {
+    backoff: Backoff,
     pause: Duration,
     until: Instant,
     /// Whether a caller is trying it again and has not reported the outcome yet.
@@ -85,13 +87,14 @@ impl Health {
     pub fn failed(&self, node: NodeId) {
         let now = Instant::now();
         let mut all = self.failing();
+        let backoff = Backoff::doubling(self.options.pause_first, self.options.pause_max);
         let failing =
-            all.entry(node).or_insert(Failing { pause: Duration::ZERO, until: now, probing: false });
+            all.entry(node).or_insert(Failing { backoff, pause: Duration::ZERO, until: now, probing: false });
         // Requests that were under way together fail together, and count as one failure.
         if now < failing.until && !failing.probing {
             return;
         }
-        failing.pause = (failing.pause * 2).min(self.options.pause_max).max(self.options.pause_first);
+        failing.pause = failing.backoff.next_pause().unwrap_or_default();
         failing.until = now + failing.pause;
         failing.probing = false;
     }

@@ -1,6 +1,6 @@
 //! A day of this node's metrics, in memory, so that charts need no Prometheus.
 
-use esker_env::Clock;
+use esker_env::{Backoff, Clock};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 const PERIOD: Duration = Duration::from_secs(60);
 /// The first samples come sooner, so that a node that has just started has charts.
-const FIRST_PAUSE: Duration = Duration::from_secs(2);
+const PAUSES: Backoff = Backoff::doubling(Duration::from_secs(2), PERIOD);
 /// A day's samples, which take 140 KB.
 const SAMPLES_MAX: usize = 24 * 60 + 1;
 
@@ -71,11 +71,10 @@ impl Sample {
 impl MetricHistory {
     /// Samples for ever what `metrics` returns, in Prometheus' text format.
     pub async fn record(self: Arc<Self>, metrics: impl Fn() -> String, clock: Arc<dyn Clock>) {
-        let mut pause = FIRST_PAUSE;
+        let mut pauses = PAUSES;
         loop {
             self.add(Sample { millis: clock.now().millis(), ..Sample::parse(&metrics()) });
-            tokio::time::sleep(pause).await;
-            pause = PERIOD.min(pause * 2);
+            pauses.wait().await;
         }
     }
 

@@ -3,6 +3,7 @@
 use crate::handle::Objects;
 use crate::metadata::unexpected;
 use crate::refusal::{refused, s3_error};
+use esker_env::Backoff;
 use esker_index::command::{ChangeQueue, QueueChange};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{CountInFlight, GetMessages, PeekQueue};
@@ -14,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 /// The least time between two rounds of a long poll, and its first pause after a command that received nothing.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_millis(640);
+const BACKOFF: Backoff = Backoff::doubling(PAUSE_MIN, Duration::from_millis(640));
 
 /// How to receive.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +38,7 @@ pub struct QueuePoll<'a> {
     queue: QueueRecord,
     is_visible: bool,
     /// Grows while queries find messages that commands don't, as when this node's clock is ahead of the group's.
-    pause: Duration,
+    fruitless: u32,
 }
 
 impl QueuePoll<'_> {
@@ -50,7 +51,7 @@ impl QueuePoll<'_> {
             return Ok(Vec::new());
         }
         let ReceiveRequest { max, visibility_seconds, .. } = self.request;
-        self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
+        self.fruitless += 1;
         match self.objects.change_queue(self.target, QueueChange::Receive { max, visibility_seconds }).await?
         {
             Done::Received(receipts) if receipts.is_empty() => Ok(Vec::new()),
@@ -75,7 +76,7 @@ impl QueuePoll<'_> {
     }
 
     async fn until_visible(&mut self) -> Result<(), S3Error> {
-        sleep(self.pause).await;
+        sleep(self.fruitless.checked_sub(1).map_or(Duration::ZERO, |retries| BACKOFF.pause(retries))).await;
         loop {
             let began = Instant::now();
             // Only a new message ends a held query early, so the present ones are checked first.
@@ -85,7 +86,7 @@ impl QueuePoll<'_> {
                     return Ok(());
                 }
             }
-            self.pause = Duration::ZERO;
+            self.fruitless = 0;
             let awaits = Some((self.queue.id, self.queue.next));
             (self.queue, self.is_visible) = self.objects.peek_queue(self.target, awaits).await?;
             if self.is_visible {
@@ -110,7 +111,7 @@ impl Objects {
         let (queue, is_visible) = self.peek_queue(target, None).await?;
         let deadline =
             began + request.wait.unwrap_or(Duration::from_secs(queue.attributes.wait_seconds.into()));
-        Ok(QueuePoll { objects: self, target, request, deadline, queue, is_visible, pause: Duration::ZERO })
+        Ok(QueuePoll { objects: self, target, request, deadline, queue, is_visible, fruitless: 0 })
     }
 
     /// Receives messages, for a caller that has nothing to check after a wait.

@@ -7,6 +7,7 @@ mod tests;
 
 use crate::{Client, Credentials, Endpoint, Error, Keys, Policy};
 use config_file::{Section, read_text, section};
+use esker_env::Backoff;
 use source::{Role, Source};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,7 +21,7 @@ const CHAIN_MAX: usize = 8;
 const STS_POLICY: Policy = Policy {
     idle: Duration::from_secs(15),
     total: Duration::from_secs(60),
-    pauses_millis: &[100, 1_000, 5_000],
+    backoff: Backoff::millis(&[100, 1_000, 5_000]),
 };
 
 const NO_KEYS: &str = "there are no keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them to the profile \
@@ -282,13 +283,12 @@ impl Resolver<'_> {
                     (_, Some(parent), _) => {
                         let settings = self.profile(&parent, "source_profile")?;
                         let source = self.profile_source(&parent, &settings, sts, depth + 1)?;
-                        Proof::Keys(source.ok_or_else(|| incomplete(&parent))?)
+                        Proof::Keys(Box::new(source.ok_or_else(|| incomplete(&parent))?))
                     }
                     (_, _, Some(source)) if source == "Environment" => {
                         let keys = self.given_keys(&|name| self.variable(name))?;
-                        Proof::Keys(Source::Fixed(
-                            keys.ok_or_else(|| unusable("needs AWS_ACCESS_KEY_ID to be set"))?,
-                        ))
+                        let keys = keys.ok_or_else(|| unusable("needs AWS_ACCESS_KEY_ID to be set"))?;
+                        Proof::Keys(Box::new(Source::Fixed(keys)))
                     }
                     (_, _, Some(source)) => {
                         return Err(unsupported(&format!("credential_source = {source}")));
@@ -321,7 +321,7 @@ impl Resolver<'_> {
 
 /// What entitles us to a role.
 enum Proof {
-    Keys(Source),
+    Keys(Box<Source>),
     Token(PathBuf),
 }
 
@@ -337,7 +337,7 @@ impl Sts {
             Proof::Token(file) => (sts, Some(file)),
             Proof::Keys(source) => {
                 parameters.extend(settings.get("external_id").map(|id| ("ExternalId", id.clone())));
-                (sts.signed(Credentials::new(source), &self.region), None)
+                (sts.signed(Credentials::new(*source), &self.region), None)
             }
         };
         Ok(Source::Role(Role { sts, arn, parameters, token_file }))

@@ -8,6 +8,7 @@ use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::view::ClusterView;
 use crate::wake_up::WakeUp;
+use esker_env::Backoff;
 use esker_index::records::{ErasureRecord, StripeRecord};
 use esker_rpc::{BlobInfo, STAT_MAX};
 use esker_types::{BlobId, Code, DataId};
@@ -256,8 +257,8 @@ fn pause(
     searched: Duration,
     per_search_max: u32,
 ) -> Duration {
-    let (backoff, (busy, _)) = (1 << fruitless.min(16), PAUSE_PER_SEARCH);
-    (shortest * backoff).min(longest).max(searched * per_search_max.min(busy * backoff))
+    let for_search = Backoff::doubling(searched * PAUSE_PER_SEARCH.0, searched * per_search_max);
+    Backoff::doubling(shortest, longest).pause(fruitless).max(for_search.pause(fruitless))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use super::Stop;
 use crate::job::StepError;
 use bytes::Bytes;
 use esker_client::{Client, Error, Policy};
+use esker_env::Backoff;
 use esker_index::records::BatchId;
 use esker_objects::Objects;
 use esker_objects::authorize::{Creator, Delegate};
@@ -14,7 +15,7 @@ use std::time::Duration;
 /// A copy that has to encrypt gigabytes shows no progress until it is done.
 const TIMEOUT: Duration = Duration::from_secs(6 * 3_600);
 pub(super) const POLICY: Policy =
-    Policy { idle: TIMEOUT, total: TIMEOUT, pauses_millis: &[50, 250, 1_000, 3_000] };
+    Policy { idle: TIMEOUT, total: TIMEOUT, backoff: Backoff::millis(&[50, 250, 1_000, 3_000]) };
 
 /// A job, and the means to act for it.
 pub(super) struct JobClient<'a> {

@@ -4,7 +4,7 @@ use super::courier::Recipient;
 use super::replication;
 use async_trait::async_trait;
 use esker_client::Client;
-use esker_env::Clock;
+use esker_env::{Backoff, Clock};
 use esker_index::command::{ChangeQueue, QueueChange};
 use esker_index::records::{ExternalTarget, TargetKind};
 use esker_objects::Objects;
@@ -15,13 +15,13 @@ use esker_types::GroupId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Most messages that a delivery has in flight to an external target.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
 /// The pauses before a message that was refused at once is sent again. They hide a stale connection or a brief restart, which
 /// would otherwise cost the runner's backoff and many duplicates.
-const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(400)];
+const RETRIES: Backoff = Backoff::millis(&[50, 400]);
 /// No such retry begins later than this after the first try.
 const RETRY_WITHIN: Duration = Duration::from_secs(2);
 
@@ -143,12 +143,11 @@ impl Recipient<Message> for Destination {
 }
 
 async fn send_with_retries(sink: &dyn Sink, message: &Message) -> Result<(), SinkError> {
-    let began = Instant::now();
-    for pause in RETRY_PAUSES {
-        match sink.send(message).await {
-            Err(_) if began.elapsed() + pause < RETRY_WITHIN => sleep(pause).await,
-            sent => return sent,
+    let (mut retries, deadline) = (RETRIES, Instant::now() + RETRY_WITHIN);
+    loop {
+        let sent = sink.send(message).await;
+        if sent.is_ok() || !retries.wait_before(deadline).await {
+            return sent;
         }
     }
-    sink.send(message).await
 }

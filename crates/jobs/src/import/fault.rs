@@ -2,13 +2,14 @@
 
 use esker_client::Error;
 use esker_client::source::SourceError;
+use esker_env::Backoff;
 use esker_s3::{ErrorCode, S3Error};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use std::time::Duration;
 
-const PAUSES_MILLIS: [u64; 2] = [500, 3_000];
+/// The retries of one piece of work.
+pub(super) const RETRIES: Backoff = Backoff::millis(&[500, 3_000]);
 const KEY_ERRORS: [&str; 4] = ["InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken"];
 
 /// Why some work failed.
@@ -67,20 +68,6 @@ impl Fault {
             Fault::Source(error) => format!("The source can't be read: {error}.{remedy}"),
         };
         S3Error::message(ErrorCode::InvalidRequest, message)
-    }
-}
-
-/// The retries that are left for one piece of work.
-#[derive(Default)]
-pub(super) struct Retries(usize);
-
-impl Retries {
-    /// Waits until the next retry; false if there is none.
-    pub(super) async fn wait(&mut self) -> bool {
-        let Some(pause) = PAUSES_MILLIS.get(self.0).copied() else { return false };
-        self.0 += 1;
-        tokio::time::sleep(Duration::from_millis(pause)).await;
-        true
     }
 }
 

@@ -1,7 +1,7 @@
 //! Plans a page of keys, and runs a task for each version. One bad version is a failure, not the end of the job (import 4, 13, 25).
 
 use super::cursor::Mode;
-use super::fault::{Fault, InFlight, Retries};
+use super::fault::{Fault, InFlight, RETRIES};
 use super::page::{KeyPair, LocalVersion};
 use super::pass::Pass;
 use super::plan::{Placement, Plan, Stored, Wanted, plan};
@@ -132,7 +132,7 @@ impl Pass<'_> {
 
     /// Retries a task, and reports its outcome.
     async fn run(&self, key: &Key, task: Task, gone: &Gone) -> Result<(), Fault> {
-        let mut retries = Retries::default();
+        let mut retries = RETRIES;
         let findings = loop {
             match self.perform(key, task, gone).await {
                 Ok(findings) => break findings,

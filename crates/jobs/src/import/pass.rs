@@ -1,7 +1,7 @@
 //! One step of a pass: the settings, a page of keys, or the uploads at its end (import 4, 6, 7).
 
 use super::cursor::{Cursor, Mode, Next, Stage};
-use super::fault::{Fault, Retries};
+use super::fault::{Fault, RETRIES};
 use super::page::{Page, Reads};
 use super::report::{Finding, Report, failures};
 use super::transfers::Transfers;
@@ -41,7 +41,7 @@ pub(super) struct Pass<'a> {
 
 /// Takes the step at a job's cursor. Returns its end, and the command that must commit with it.
 pub(crate) async fn step(cx: StepContext<'_>) -> Result<(StepEnd, Option<CommandBody>), S3Error> {
-    let mut retries = Retries::default();
+    let mut retries = RETRIES;
     loop {
         match attempt(cx).await {
             Ok(done) => return Ok(done),

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use esker_client::api::import::{ImportRequest, ImportStatus};
 use esker_client::source::{Product, S3Bucket, SourceBucket, SourceError};
 use esker_client::{Client, Endpoint, Keys, Policy};
+use esker_env::Backoff;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use std::time::Duration;
 const POLICY: Policy = Policy {
     idle: Duration::from_secs(60),
     total: Duration::from_secs(90),
-    pauses_millis: &[100, 400, 1_500],
+    backoff: Backoff::millis(&[100, 400, 1_500]),
 };
 
 /// Opens the sources of imports.

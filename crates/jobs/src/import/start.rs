@@ -1,6 +1,6 @@
 //! Connects to the source, and creates or checks the bucket that is tied to it (import 2).
 
-use super::fault::{Fault, Retries};
+use super::fault::{Fault, RETRIES};
 use super::{Goal, ImportSource, Sources};
 use esker_client::api::import::{ImportRequest, ImportStatus};
 use esker_client::source::{Product, SourceError};
@@ -84,7 +84,7 @@ pub(crate) async fn reconnect(
     name: &BucketName,
     request: &ImportRequest,
 ) -> Result<ImportSource, S3Error> {
-    let mut retries = Retries::default();
+    let mut retries = RETRIES;
     let source = loop {
         match sources.open(request, name.as_str()).await {
             Ok(source) => break source,

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use esker_client::{Body, Client, Error, Policy, Request, api};
+use esker_env::Backoff;
 use esker_index::query::Wire;
 use esker_index::records::MirrorSource;
 use esker_objects::bucket_access::source_name;
@@ -16,7 +17,7 @@ use std::time::Duration;
 const POLICY: Policy = Policy {
     idle: Duration::from_secs(20),
     total: Duration::from_secs(300),
-    pauses_millis: &[100, 400, 1_500],
+    backoff: Backoff::millis(&[100, 400, 1_500]),
 };
 
 /// A page ends soon after 4 MiB, and its last version may have 10,000 parts.

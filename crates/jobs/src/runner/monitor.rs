@@ -1,11 +1,10 @@
 //! The logs and metrics of every kind of job.
 
 use crate::telemetry::{FAILURES_TOTAL, PAUSES_TOTAL, RUNNING, STEPS_TOTAL};
+use esker_env::Backoff;
 use std::time::Duration;
 
-/// The wait after the first failure. It doubles with each further one.
-const BACKOFF_MIN: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(16);
+const BACKOFF: Backoff = Backoff::doubling(Duration::from_secs(1), Duration::from_secs(16));
 
 /// The recent outcomes of one job's steps.
 #[derive(Clone, Debug)]
@@ -55,8 +54,7 @@ impl Monitor {
 
     /// How long to wait before the next attempt.
     pub(super) fn backoff(&self) -> Duration {
-        let doubled = |times| BACKOFF_MIN.saturating_mul(2u32.saturating_pow(times)).min(BACKOFF_MAX);
-        self.failures.checked_sub(1).map_or(Duration::ZERO, doubled)
+        self.failures.checked_sub(1).map_or(Duration::ZERO, |retries| BACKOFF.pause(retries))
     }
 }
 

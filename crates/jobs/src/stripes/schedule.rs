@@ -6,6 +6,7 @@ use super::plan::Recoding;
 use super::situation::Situation;
 use crate::settings::WalkTiming;
 use esker_cluster::stripe::WalkReport;
+use esker_env::Backoff;
 use esker_types::Timestamp;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
@@ -77,8 +78,7 @@ pub(super) fn retry_at(
     retries: u32,
     survey_time: Duration,
 ) -> Timestamp {
-    let delay = RETRY_MIN.saturating_mul(2u32.saturating_pow(retries)).min(timing.retry_max).max(survey_time);
-    later(now, delay)
+    later(now, Backoff::doubling(RETRY_MIN, timing.retry_max).pause(retries).max(survey_time))
 }
 
 /// Which stripes take the present code now. Waiting saves recoding everything for each of several changes of nodes.

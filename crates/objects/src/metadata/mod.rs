@@ -17,7 +17,7 @@ pub(crate) use stripes::UploadStripes;
 
 use crate::breaker::Breakers;
 use crate::observer::{self, Stage};
-use esker_env::{Clock, Random};
+use esker_env::{Backoff, Clock, Random};
 use esker_index::command::{CommandBody, Discard};
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, Query, TypedQuery};
@@ -27,7 +27,7 @@ use esker_types::{DataId, FormatLevel, GroupId, Timestamp};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
@@ -35,8 +35,8 @@ use tracing::Instrument as _;
 /// applied waits as long, so that nothing is applied after it was answered: it should be little more than an election
 /// and the retries after it take.
 const LIFETIME_MILLIS: u64 = 10_000;
-/// The first pause before a retry; each further one is twice as long, up to the second number.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));
+/// What is waited for, an election or a free queue, can't be awaited through the trait.
+const BACKOFF: Backoff = Backoff::doubling(Duration::from_millis(25), Duration::from_secs(1));
 
 /// Why a command did not do what was asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,10 +94,12 @@ impl MetadataClient {
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, S3Error> {
         let breaker = self.breakers.of(group);
         let asked = pin!(async {
-            let mut retry = Retry::new();
+            let mut backoff = BACKOFF;
             loop {
                 match self.metadata.query(group, query.clone()).await {
-                    Err(MetadataError::Unavailable(_) | MetadataError::Unknown(_)) => retry.pause().await,
+                    Err(MetadataError::Unavailable(_) | MetadataError::Unknown(_)) => {
+                        backoff.wait().await;
+                    }
                     settled => return settled,
                 }
             }
@@ -192,7 +194,7 @@ impl MetadataClient {
             proposal.deadline = deadline;
             lifetime = Duration::from_millis(deadline.millis().saturating_sub(self.clock.now().millis()));
         }
-        let mut retry = Retry::new();
+        let (mut backoff, began) = (BACKOFF, Instant::now());
         let mut uncertain = false;
         loop {
             let error = match self.metadata.propose(group, proposal.clone()).await {
@@ -211,7 +213,7 @@ impl MetadataClient {
                 }
                 _ => (self.patience, ProposeError::NotApplied(ErrorCode::ServiceUnavailable)),
             };
-            if !retry.pause_within(patience).await {
+            if !backoff.wait_before(began + patience).await {
                 tracing::info!(%error, ?group, request = %proposal.request, "a command failed");
                 return Err(failure);
             }
@@ -251,33 +253,6 @@ fn judge(outcome: Outcome, uncertain: bool) -> Result<Done, ProposeError> {
         // Outcomes are kept until the deadline, so a late retry can't tell what became of the first try.
         Err(Refusal::Expired) if uncertain => Err(ProposeError::Unknown),
         Err(refusal) => Err(ProposeError::Refused(refusal)),
-    }
-}
-
-/// Pauses between tries of one request.
-struct Retry {
-    began: Instant,
-    pause: Duration,
-}
-
-impl Retry {
-    fn new() -> Retry {
-        Retry { began: Instant::now(), pause: PAUSE.0 }
-    }
-
-    /// Waits before the next try; false if that would be more than `patience` after the first.
-    async fn pause_within(&mut self, patience: Duration) -> bool {
-        if self.began.elapsed() + self.pause > patience {
-            return false;
-        }
-        self.pause().await;
-        true
-    }
-
-    /// Waits before the next try. What is waited for, an election or a free queue, can't be awaited through the trait.
-    async fn pause(&mut self) {
-        sleep(self.pause).await;
-        self.pause = (self.pause * 2).min(PAUSE.1);
     }
 }
 

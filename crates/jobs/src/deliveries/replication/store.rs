@@ -2,6 +2,7 @@
 
 use crate::deliveries::Deliveries;
 use esker_client::{Client, Endpoint, Error, Keys, Method, Policy, Request};
+use esker_env::Backoff;
 use esker_index::records::{ExternalTarget, TargetKind};
 use esker_objects::Objects;
 use esker_s3::replication::REPLICA_HEADER;
@@ -13,7 +14,7 @@ use std::time::Duration;
 
 /// One attempt: `upload` retries, since only it can read a body again. The total leaves time for 5 GiB on a slow link.
 const POLICY: Policy =
-    Policy { idle: Duration::from_secs(60), total: Duration::from_secs(12 * 3600), pauses_millis: &[] };
+    Policy { idle: Duration::from_secs(60), total: Duration::from_secs(12 * 3600), backoff: Backoff::NEVER };
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const DEFAULT_REGION: &str = "us-east-1";
 

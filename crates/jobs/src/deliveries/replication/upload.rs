@@ -4,6 +4,7 @@ use super::store::check;
 use crate::deliveries::Deliveries;
 use bytes::{Bytes, BytesMut};
 use esker_client::{Body, BodyError, Client, Error, Fields as _, Method, Request, StatusCode};
+use esker_env::Backoff;
 use esker_objects::Objects;
 use esker_objects::data::{DataKey, Source as _, VersionReader};
 use esker_objects::find_version::FoundObject;
@@ -18,7 +19,6 @@ use http::header::ETAG;
 use http::{HeaderMap, Response};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::sleep;
 
@@ -30,7 +30,7 @@ const NODE_BUFFER_BYTES: usize = 256 << 20;
 const NODE_STREAMS: usize = 32;
 const STREAMS: usize = 8;
 /// The pauses before a request is sent again. They hide a stale connection or a brief overload.
-const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
+const RETRIES: Backoff = Backoff::millis(&[100, 1_000]);
 const REPLY_BYTES_MAX: usize = 1 << 20;
 pub(super) const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
@@ -163,7 +163,8 @@ impl Destination {
     where
         F: Future<Output = Result<Request, Fault>>,
     {
-        for pause in RETRY_PAUSES {
+        let mut retries = RETRIES;
+        while let Some(pause) = retries.next_pause() {
             match self.client.send(request().await?).await {
                 Err(error) if error.is_transient() => sleep(pause).await,
                 reply => return Ok(reply),
