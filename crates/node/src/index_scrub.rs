@@ -1,6 +1,7 @@
 //! Scrubs the index in the background, and tells the operator what to do once it is found corrupt.
 
 use crate::damaged_index::advice;
+use esker_env::RateLimit;
 use esker_kv::Engine;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ impl IndexScrub {
         has_others: bool,
     ) -> std::io::Result<IndexScrub> {
         let (stop, stopped) = channel();
-        let scrubber = Scrubber { engine, bytes_per_second: bytes_per_second.max(1), has_others, stopped };
+        let scrubber = Scrubber { engine, bytes_per_second, has_others, stopped };
         std::thread::Builder::new().name("index-scrub".to_owned()).spawn(move || scrubber.run())?;
         Ok(IndexScrub { _stop: stop })
     }
@@ -41,9 +42,8 @@ struct Scrubber {
 impl Scrubber {
     fn run(self) -> ControlFlow<()> {
         loop {
-            let mut pace =
-                |bytes: u64| self.pause(Duration::from_micros(bytes * 1_000_000 / self.bytes_per_second));
-            let scrubbed = self.engine.scrub(&mut pace);
+            let rate = RateLimit::new(self.bytes_per_second);
+            let scrubbed = self.engine.scrub(&mut |bytes| self.pause(rate.charge(bytes)));
             // A pass that was told to stop proves nothing.
             self.pause(Duration::ZERO)?;
             let known = self.engine.damage();

@@ -49,7 +49,7 @@ pub use disks::{
 };
 pub use esker_types::ClusterId;
 pub use log::segment_path;
-pub use maintain::{CompactReport, Round, ScrubReport, SegmentFacts, Throttle};
+pub use maintain::{CompactReport, Round, ScrubReport, SegmentFacts};
 pub use marker::MarkerError;
 pub use options::{Components, FreeSpace, IndexStart, StorageOptions};
 pub use recover::{OpenError, OpenReport, RebuildReason};

@@ -5,13 +5,14 @@ use crate::core::Core;
 use crate::fence::FenceFile;
 use crate::format::{FRAGMENT_BYTES, Record, Tombstone, record::HEADER_BYTES};
 use crate::log::{Log, Purpose, storage_error};
-use crate::maintain::{self, CompactReport, ScrubReport, SegmentFacts, Throttle};
+use crate::maintain::{self, CompactReport, ScrubReport, SegmentFacts};
 use crate::options::{Components, IndexStart, StorageOptions};
 use crate::place::StoreParts;
 use crate::put::{Putter, blocking};
 use crate::recover::{self, OpenError, OpenReport};
 use crate::{fence, get, telemetry};
 use async_trait::async_trait;
+use esker_env::RateLimit;
 use esker_rpc::{
     BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, PutKind, Storage, StorageError,
     StorageUsage,
@@ -106,14 +107,14 @@ impl SegmentStore {
     pub async fn compact_segment(
         &self,
         segment: u64,
-        throttle: Throttle,
+        throttle: &RateLimit,
     ) -> Result<CompactReport, StorageError> {
         let _one_at_a_time = self.compaction.lock().await;
         maintain::compact(&self.core, &self.committer, segment, throttle).await
     }
 
     /// Compacts the segments that are worth it. Returns how many were removed.
-    pub async fn compact(&self, throttle: Throttle) -> Result<u64, StorageError> {
+    pub async fn compact(&self, throttle: &RateLimit) -> Result<u64, StorageError> {
         let facts = self.segment_facts().await?;
         maintain::publish(&self.core, &facts);
         let mut removed = 0;
@@ -124,7 +125,11 @@ impl SegmentStore {
     }
 
     /// Reads and verifies about `bytes_max` of blobs, from where the last step stopped; across restarts too.
-    pub async fn scrub_step(&self, bytes_max: u64, throttle: Throttle) -> Result<ScrubReport, StorageError> {
+    pub async fn scrub_step(
+        &self,
+        bytes_max: u64,
+        throttle: &RateLimit,
+    ) -> Result<ScrubReport, StorageError> {
         maintain::scrub(&self.core, bytes_max, throttle).await
     }
 

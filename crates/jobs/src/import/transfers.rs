@@ -3,33 +3,29 @@
 use super::fault::Fault;
 use bytes::Bytes;
 use esker_client::source::{DataStream, SourceError};
+use esker_env::RateLimit;
 use esker_objects::data::Source;
 use esker_s3::{ErrorCode, S3Error};
 use futures::TryStreamExt as _;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::{Instant, sleep_until};
 
 /// Versions that a job works on at a time.
 pub(super) const VERSIONS_IN_FLIGHT: usize = 16;
 /// Larger bodies fill the write path's buffers, and count as several.
 const SMALL_BYTES_MAX: u64 = 1 << 20;
 const LARGE_WEIGHT: u32 = 4;
-/// How much unused time counts as credit, so that the timer's granularity does not lower the rate.
-const BURST: Duration = Duration::from_millis(50);
 
 /// The transfers of one step.
 pub(super) struct Transfers {
     room: Semaphore,
-    rate: Option<Arc<Rate>>,
+    rate: Option<Arc<RateLimit>>,
 }
 
 impl Transfers {
     pub(super) fn new(bytes_per_second: Option<u64>) -> Transfers {
-        let rate =
-            |bytes_per_second| Arc::new(Rate { bytes_per_second, paid_until: Mutex::new(Instant::now()) });
-        Transfers { room: Semaphore::new(VERSIONS_IN_FLIGHT), rate: bytes_per_second.map(rate) }
+        let rate = bytes_per_second.map(RateLimit::new).map(Arc::new);
+        Transfers { room: Semaphore::new(VERSIONS_IN_FLIGHT), rate }
     }
 
     /// Waits for room for a body of this size. Call it before the request, so that no open reply waits.
@@ -45,27 +41,10 @@ impl Transfers {
     }
 }
 
-struct Rate {
-    bytes_per_second: u64,
-    /// When the bytes that were read so far are due.
-    paid_until: Mutex<Instant>,
-}
-
-impl Rate {
-    /// Accounts for bytes, and returns when they may be passed on.
-    fn charge(&self, bytes: usize) -> Instant {
-        let (now, cost) =
-            (Instant::now(), Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64));
-        let mut paid_until = self.paid_until.lock().unwrap_or_else(PoisonError::into_inner);
-        *paid_until = now.checked_sub(BURST).unwrap_or(now).max(*paid_until) + cost;
-        *paid_until
-    }
-}
-
 /// The source's bytes, as a body for the write path.
 pub(super) struct Download {
     data: DataStream,
-    rate: Option<Arc<Rate>>,
+    rate: Option<Arc<RateLimit>>,
     interruption: Interruption,
 }
 
@@ -75,9 +54,8 @@ impl Source for Download {
             match self.data.try_next().await {
                 Ok(Some(bytes)) if bytes.is_empty() => {}
                 Ok(Some(bytes)) => {
-                    let due = self.rate.as_ref().map(|rate| rate.charge(bytes.len()));
-                    if let Some(due) = due {
-                        sleep_until(due).await;
+                    if let Some(rate) = &self.rate {
+                        rate.pay(bytes.len() as u64).await;
                     }
                     return Ok(Some(bytes));
                 }
@@ -105,6 +83,7 @@ impl Interruption {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::time::Instant;
 
     // import 1
     #[tokio::test(start_paused = true)]

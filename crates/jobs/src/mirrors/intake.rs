@@ -3,6 +3,7 @@
 use super::{Mirrors, Remote, link_of};
 use bytes::Bytes;
 use esker_client::Body;
+use esker_env::RateLimit;
 use esker_index::command::{CommandBody, Guard};
 use esker_index::records::{MirroredVersion, Position, VersionRecord};
 use esker_objects::Objects;
@@ -17,7 +18,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 /// Most extents that one mirror fetches at a time.
 const EXTENTS_MAX: usize = 24;
@@ -35,9 +36,7 @@ pub(super) fn filler<'a>(objects: &'a Objects, bucket: &'a BucketName, route: Ro
 pub(super) struct Intake {
     pub(super) remote: Remote,
     room: Semaphore,
-    rate: Option<u64>,
-    /// When the bytes so far are paid for.
-    paid_until: Mutex<Instant>,
+    pub(super) rate: RateLimit,
     next_report: Mutex<Instant>,
 }
 
@@ -45,8 +44,8 @@ impl Intake {
     pub(super) fn new(remote: Remote, rate: Option<u64>) -> Intake {
         let at_once = rate.map_or(u64::MAX, |rate| rate / EXTENT_RATE_MIN);
         let room = Semaphore::new(usize::try_from(at_once).unwrap_or(usize::MAX).clamp(1, EXTENTS_MAX));
-        let [paid_until, next_report] = [Instant::now(); 2].map(Mutex::new);
-        Intake { remote, room, rate, paid_until, next_report }
+        let rate = rate.map_or_else(RateLimit::unlimited, RateLimit::new);
+        Intake { remote, room, rate, next_report: Mutex::new(Instant::now()) }
     }
 
     /// Tells the source of the mirror's position, unless that was just done. It keeps the reader from expiring during a
@@ -66,18 +65,6 @@ impl Intake {
             self.remote.ask::<bool>(Question::Advance(Position { sequence, mark: link.mark })).await?;
         }
         Ok(())
-    }
-
-    /// Waits until the rate allows for so many more bytes.
-    pub(super) async fn pay(&self, bytes: usize) {
-        let Some(rate) = self.rate else { return };
-        let until = {
-            let mut paid_until = self.paid_until.lock().unwrap_or_else(PoisonError::into_inner);
-            *paid_until =
-                Instant::now().max(*paid_until) + Duration::from_secs_f64(bytes as f64 / rate as f64);
-            *paid_until
-        };
-        sleep_until(until).await;
     }
 
     /// The version as a command carries it.
@@ -169,7 +156,7 @@ impl Source for Extent<'_> {
             if !piece.is_empty() {
                 self.left -= piece.len() as u64;
                 state.update(&piece);
-                self.intake.pay(piece.len()).await;
+                self.intake.rate.pay(piece.len() as u64).await;
                 return Ok(Some(piece));
             }
         }

@@ -266,7 +266,7 @@ impl Page<'_> {
         };
         let keys: Vec<Option<DataKey>> =
             items.iter_mut().map(|item| item.added().and_then(&mut key_of)).collect();
-        self.intake.pay(bytes).await;
+        self.intake.rate.pay(bytes as u64).await;
         let (items, keys) = (&items, &keys);
         // Fetches that waited for room here would keep their permits, which a fetch of the committer may need.
         let (sender, mut ready) = mpsc::channel(items.len().max(1));

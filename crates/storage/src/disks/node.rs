@@ -3,9 +3,9 @@
 use super::claims::Claims;
 use super::tracker::Tracker;
 use super::unit::{Unit, UnitState, Units};
-use crate::maintain::Throttle;
 use crate::put::blocking;
 use crate::store::SegmentStore;
+use esker_env::RateLimit;
 use esker_rpc::{Storage as _, StorageError};
 use esker_types::BlobId;
 use std::sync::Arc;
@@ -23,11 +23,11 @@ pub struct NodeStore {
     /// Held from the look who has a blob until another disk's row of it is gone: two disks must not lose it to each other.
     settling: Arc<Mutex<()>>,
     tracker: Tracker,
-    rescue: Throttle,
+    rescue: RateLimit,
 }
 
 impl NodeStore {
-    pub(super) fn new(units: Vec<Unit>, tracker: Tracker, rescue: Throttle) -> NodeStore {
+    pub(super) fn new(units: Vec<Unit>, tracker: Tracker, rescue: RateLimit) -> NodeStore {
         assert!(units.first().is_some_and(|unit| unit.store().is_some()), "the system disk is in use");
         let (rows, settling) = (RwLock::new(()), Arc::default());
         NodeStore {
@@ -66,8 +66,8 @@ impl NodeStore {
         &self.tracker
     }
 
-    pub(super) fn rescue_pace(&self) -> Throttle {
-        self.rescue
+    pub(super) fn rescue_pace(&self) -> &RateLimit {
+        &self.rescue
     }
 
     pub(super) fn unit(&self, at: usize) -> &Unit {

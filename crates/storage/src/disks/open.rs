@@ -16,12 +16,12 @@ use super::tracker::Tracker;
 use super::unit::{OutDisk, Unit, UnitState};
 use crate::fence::FenceFile;
 use crate::index::Index;
-use crate::maintain::Throttle;
 use crate::marker::MarkerError;
 use crate::options::{Components, IndexStart, StorageOptions};
 use crate::place::{Keyspaces, StoreParts};
 use crate::recover::{OpenError, OpenReport};
 use crate::store::SegmentStore;
+use esker_env::RateLimit;
 use esker_kv::KvError;
 use esker_rpc::Wholeness;
 use std::collections::BTreeMap;
@@ -145,7 +145,7 @@ impl NodeStore {
         let wholeness = if lost { Wholeness::Lacking } else { roster.get().wholeness };
         // Before anything is served: what lists lack now proves nothing.
         roster.set(Roster { wholeness, disks }).map_err(RosterError::Disk)?;
-        let rescue = Throttle::BytesPerSecond(opening.options.rescue_bytes_per_second);
+        let rescue = RateLimit::new(opening.options.rescue_bytes_per_second);
         Ok(Opened { store: NodeStore::new(units, Tracker::new(roster), rescue), reports })
     }
 }

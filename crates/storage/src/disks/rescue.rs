@@ -172,8 +172,7 @@ impl NodeStore {
             Ok(_) => {
                 metrics::counter!(telemetry::RESCUED_BLOBS).increment(1);
                 metrics::counter!(telemetry::RESCUED_BYTES).increment(length);
-                // The pace is that of all copies together.
-                self.rescue_pace().pace(length * COPIES_AT_ONCE as u64).await;
+                self.rescue_pace().pay(length).await;
                 Ok(Copied::Elsewhere)
             }
             Err(StorageError::Aborted) => Ok(Copied::Unreadable),

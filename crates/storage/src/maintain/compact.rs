@@ -3,7 +3,6 @@
 //! Every step leaves a valid store: a copy has the identity of its original, so recovery takes either; the index
 //! is moved once the copies are durable; the file goes once the moved index is durable.
 
-use super::Throttle;
 use crate::commit::{Committer, Move, Request};
 use crate::core::Core;
 use crate::format::record::{HEADER_BYTES, checksum_bytes};
@@ -13,6 +12,7 @@ use crate::log::{Pin, Slot, storage_error};
 use crate::put::blocking;
 use crate::recover::entries_of;
 use crate::telemetry;
+use esker_env::RateLimit;
 use esker_rpc::StorageError;
 use esker_types::BlobId;
 use std::collections::HashSet;
@@ -39,7 +39,7 @@ pub(crate) async fn compact(
     core: &Arc<Core>,
     committer: &Committer,
     segment: u64,
-    throttle: Throttle,
+    throttle: &RateLimit,
 ) -> Result<CompactReport, StorageError> {
     let usage = core.index.usages().get(&segment).copied();
     let Some(usage) = usage.filter(|usage| usage.state == SegmentState::Sealed) else {
@@ -95,7 +95,7 @@ async fn copy_live(
     committer: &Committer,
     segment: u64,
     entries: &[Entry],
-    throttle: Throttle,
+    throttle: &RateLimit,
 ) -> Result<u64, StorageError> {
     let mut copied = 0;
     for fragments in batches(entries) {
@@ -113,7 +113,7 @@ async fn copy_live(
         committer.ask(|reply| Request::Moved { moves, reply }).await?;
         metrics::counter!(telemetry::COMPACTED_BYTES).increment(bytes);
         copied += bytes;
-        throttle.pace(bytes).await;
+        throttle.pay(bytes).await;
     }
     Ok(copied)
 }

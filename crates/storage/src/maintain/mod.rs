@@ -5,12 +5,10 @@ mod plan;
 mod progress;
 mod run;
 mod scrub;
-mod throttle;
 
 pub use compact::CompactReport;
 pub use plan::{SegmentFacts, plan};
 pub use scrub::{Round, ScrubReport};
-pub use throttle::Throttle;
 
 pub(crate) use compact::compact;
 pub(crate) use progress::Progress;

@@ -1,11 +1,11 @@
 //! The loop that a server runs beside a store.
 
-use super::{Round, SegmentFacts, Throttle, plan};
+use super::{Round, SegmentFacts, plan};
 use crate::core::Core;
 use crate::index::SegmentState;
 use crate::store::SegmentStore;
 use crate::telemetry;
-use esker_env::DiskResult;
+use esker_env::{DiskResult, RateLimit};
 use esker_types::BlobId;
 use std::collections::HashSet;
 use std::time::Duration;
@@ -60,7 +60,7 @@ pub(crate) async fn run(
 ) {
     let work = async {
         let core = store.core();
-        let throttle = Throttle::BytesPerSecond(core.options.maintenance_bytes_per_second);
+        let throttle = &RateLimit::new(core.options.maintenance_bytes_per_second);
         let mut stuck = HashSet::new();
         let mut next_round = Duration::ZERO;
         loop {
@@ -112,7 +112,7 @@ async fn wait(core: &Core, on_corrupt: &impl Fn(&[BlobId])) {
 
 async fn compact_planned(
     store: &SegmentStore,
-    throttle: Throttle,
+    throttle: &RateLimit,
     stuck: &mut HashSet<u64>,
 ) -> Result<(), esker_rpc::StorageError> {
     let facts = store.segment_facts().await?;

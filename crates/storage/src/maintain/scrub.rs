@@ -2,11 +2,11 @@
 //!
 //! In order of blob ids: they start with a time, so this is nearly the order in which the blobs were written.
 
-use super::Throttle;
 use crate::core::Core;
 use crate::get;
 use crate::put::blocking;
 use crate::telemetry;
+use esker_env::RateLimit;
 use esker_kv::KvError;
 use esker_rpc::StorageError;
 use esker_types::BlobId;
@@ -45,13 +45,13 @@ fn failed(error: &KvError) -> StorageError {
 pub(crate) async fn scrub(
     core: &Arc<Core>,
     bytes_max: u64,
-    throttle: Throttle,
+    throttle: &RateLimit,
 ) -> Result<ScrubReport, StorageError> {
     let mut report = ScrubReport::default();
     while report.bytes < bytes_max && report.round == Round::Ongoing {
         let (worker, left) = (core.clone(), bytes_max - report.bytes);
         let page = blocking(move || scrub_page(&worker, left)).await??;
-        throttle.pace(page.bytes).await;
+        throttle.pay(page.bytes).await;
         report.add(page);
     }
     metrics::counter!(telemetry::SCRUB_BYTES).increment(report.bytes);

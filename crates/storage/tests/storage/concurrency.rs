@@ -3,9 +3,10 @@
 use crate::support::crash::Crasher;
 use crate::support::{World, runtime};
 use bytes::Bytes;
+use esker_env::RateLimit;
 use esker_rpc::{Storage, StorageError};
+use esker_storage::SegmentStore;
 use esker_storage::contract::{FENCE, blob, body, content, list, read_all};
-use esker_storage::{SegmentStore, Throttle};
 use futures::{FutureExt as _, StreamExt as _, future::join_all, stream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -226,7 +227,7 @@ fn compaction_deletes_puts_and_reads_run_at_once() {
         let writers: Vec<_> = writers.collect();
         let mut removed = 0;
         while !writers.iter().all(tokio::task::JoinHandle::is_finished) {
-            removed += store.compact(Throttle::Unlimited).await.unwrap();
+            removed += store.compact(&RateLimit::unlimited()).await.unwrap();
         }
         for writer in writers {
             writer.await.unwrap();

@@ -1,10 +1,10 @@
 //! A flipped bit anywhere costs at most the blob that it is in, and is never returned as data.
 
 use crate::support::{World, replica, runtime};
-use esker_env::{Random as _, SeededRandom, SimDisk};
+use esker_env::{Random as _, RateLimit, SeededRandom, SimDisk};
 use esker_rpc::{BlobDigest, Storage, StorageError};
 use esker_storage::contract::{FENCE, blob, body, content, read_all};
-use esker_storage::{Round, SegmentStore, Throttle};
+use esker_storage::{Round, SegmentStore};
 use std::sync::Arc;
 
 /// Lengths such that records of every kind are close to each other.
@@ -93,7 +93,7 @@ fn scrubbing_reports_damaged_blobs_and_remembers_where_it_was() {
         loop {
             // A new store at every step: the position survives.
             let (store, _) = world.open();
-            let report = store.scrub_step(1, Throttle::Unlimited).await.unwrap();
+            let report = store.scrub_step(1, &RateLimit::unlimited()).await.unwrap();
             let told = store.usage().await.unwrap().scrubbed;
             assert_eq!((told.blobs, told.bytes), (report.blobs, report.bytes));
             assert_eq!(
@@ -152,7 +152,7 @@ fn compaction_never_makes_damage_look_whole() {
     runtime().block_on(async {
         let (store, _) = world.open();
         for facts in store.segment_facts().await.unwrap() {
-            assert!(store.compact_segment(facts.number, Throttle::Unlimited).await.unwrap().removed);
+            assert!(store.compact_segment(facts.number, &RateLimit::unlimited()).await.unwrap().removed);
         }
         assert_eq!(lost(&store).await, 1);
         let broken = read_all(&store, blob(3), LENGTHS[3]).await;

@@ -1,10 +1,10 @@
 //! Full and failing disks.
 
 use crate::support::{World, runtime};
-use esker_env::{DiskOperation, Fault, FaultDuration, SimDisk};
+use esker_env::{DiskOperation, Fault, FaultDuration, RateLimit, SimDisk};
 use esker_rpc::{BlobDigest, Headroom, SHARD_BYTES_MAX, Storage, StorageError};
 use esker_storage::contract::{FENCE, blob, body, content, list, read_all, shard};
-use esker_storage::{FreeSpace, SegmentStore, Throttle};
+use esker_storage::{FreeSpace, SegmentStore};
 use std::io;
 
 async fn put(store: &SegmentStore, number: u64, length: u64) -> Result<u64, StorageError> {
@@ -102,7 +102,7 @@ fn a_disk_without_any_space_still_takes_deletes() {
             store.delete(&[blob(number)]).await.unwrap();
         }
         assert_eq!(list(&store).await, Ok(vec![]));
-        store.compact(Throttle::Unlimited).await.unwrap();
+        store.compact(&RateLimit::unlimited()).await.unwrap();
         drop(store);
         let (store, _) = world.rebuild();
         assert_eq!(list(&store).await, Ok(vec![]));
@@ -194,7 +194,7 @@ fn failures_at_every_disk_operation_lose_nothing_acknowledged() {
                     if number % 3 == 2 && store.delete(&[blob(number - 1)]).await.is_ok() {
                         deleted.push(number - 1);
                     }
-                    let _ = store.compact(Throttle::Unlimited).await;
+                    let _ = store.compact(&RateLimit::unlimited()).await;
                 }
                 drop(store);
                 disk.clear_faults();

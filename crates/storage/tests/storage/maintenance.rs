@@ -1,10 +1,10 @@
 //! Space comes back, and the background loop finds what is to be done.
 
 use crate::support::{World, runtime};
-use esker_env::Disk as _;
+use esker_env::{Disk as _, RateLimit};
 use esker_rpc::{Storage, StorageError};
+use esker_storage::SegmentStore;
 use esker_storage::contract::{FENCE, blob, body, content, list, read_all};
-use esker_storage::{SegmentStore, Throttle};
 use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 
@@ -155,7 +155,7 @@ fn scrubbing_reads_no_faster_than_it_may() {
             put(&store, number, 20_000).await;
         }
         let start = tokio::time::Instant::now();
-        let throttle = Throttle::BytesPerSecond(1_000_000);
+        let throttle = &RateLimit::new(1_000_000);
         let mut bytes = 0;
         while bytes < 200_000 {
             let report = store.scrub_step(50_000, throttle).await.unwrap();
@@ -182,16 +182,16 @@ fn tombstones_go_with_the_last_segment_that_they_speak_of() {
         let segments: Vec<u64> =
             store.segment_facts().await.unwrap().iter().map(|facts| facts.number).collect();
         let tombstone_in = *segments.last().unwrap();
-        let report = store.compact_segment(tombstone_in, Throttle::Unlimited).await.unwrap();
+        let report = store.compact_segment(tombstone_in, &RateLimit::unlimited()).await.unwrap();
         assert_eq!((report.removed, report.tombstones_dropped), (true, 0), "segment 0 still lists it");
-        let report = store.compact_segment(0, Throttle::Unlimited).await.unwrap();
+        let report = store.compact_segment(0, &RateLimit::unlimited()).await.unwrap();
         assert!(report.removed);
         store.close().await.unwrap();
         drop(store);
         let (store, _) = world.rebuild();
         assert_eq!(list(&store).await.unwrap().len(), 2);
         let last = store.segment_facts().await.unwrap().last().unwrap().number;
-        let report = store.compact_segment(last, Throttle::Unlimited).await.unwrap();
+        let report = store.compact_segment(last, &RateLimit::unlimited()).await.unwrap();
         assert_eq!(report.tombstones_dropped, 1);
         store.close().await.unwrap();
         drop(store);

@@ -1,9 +1,10 @@
 //! Any sequence of operations, against a map.
 
 use crate::support::{World, runtime};
+use esker_env::RateLimit;
 use esker_rpc::Storage;
+use esker_storage::SegmentStore;
 use esker_storage::contract::{FENCE, blob, body, content, list, read_all};
-use esker_storage::{SegmentStore, Throttle};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
@@ -72,12 +73,12 @@ async fn run(steps: Vec<Step>) {
                 store.delete(&[blob(number)]).await.unwrap();
                 model.remove(&number);
             }
-            Step::Compact => drop(store.compact(Throttle::Unlimited).await.unwrap()),
+            Step::Compact => drop(store.compact(&RateLimit::unlimited()).await.unwrap()),
             Step::CompactOne(at) => {
                 let facts = store.segment_facts().await.unwrap();
                 if !facts.is_empty() {
                     let segment = facts[at % facts.len()].number;
-                    assert!(store.compact_segment(segment, Throttle::Unlimited).await.unwrap().removed);
+                    assert!(store.compact_segment(segment, &RateLimit::unlimited()).await.unwrap().removed);
                 }
             }
             Step::Reopen => {
@@ -107,7 +108,7 @@ async fn run(steps: Vec<Step>) {
     drop(store);
     let (store, _) = world.open();
     for facts in store.segment_facts().await.unwrap() {
-        assert!(store.compact_segment(facts.number, Throttle::Unlimited).await.unwrap().removed);
+        assert!(store.compact_segment(facts.number, &RateLimit::unlimited()).await.unwrap().removed);
     }
     store.close().await.unwrap();
     assert_eq!(world.segment_files(), Vec::<std::path::PathBuf>::new());

@@ -3,10 +3,10 @@
 use crate::support::crash::{Crasher, Image};
 use crate::support::{World, runtime};
 use esker_env::sim::rounds;
-use esker_env::{Random as _, SeededRandom};
+use esker_env::{Random as _, RateLimit, SeededRandom};
 use esker_rpc::{BodyAborted, Storage, StorageError};
+use esker_storage::SegmentStore;
 use esker_storage::contract::{FENCE, blob, body, content, list, read_all};
-use esker_storage::{SegmentStore, Throttle};
 use futures::{StreamExt as _, stream};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -90,7 +90,7 @@ async fn workload(
                 Fate::Deleted { asked, acknowledged };
         }
         if random.chance(1, 6) {
-            store.compact(Throttle::Unlimited).await.unwrap();
+            store.compact(&RateLimit::unlimited()).await.unwrap();
         }
     }
 }
@@ -142,7 +142,7 @@ async fn check_image(image: Image, history: &History, options: &esker_storage::S
     let (store, _) = world.without_index().open();
     check(&store, history, image.promised, "rebuilt").await;
     store.put(blob(1_000_000), FENCE, body(content(1_000_000, 10), 10)).await.unwrap();
-    store.compact(Throttle::Unlimited).await.unwrap();
+    store.compact(&RateLimit::unlimited()).await.unwrap();
     check_after_compaction(&store, history, image.promised).await;
 }
 

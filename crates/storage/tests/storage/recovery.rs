@@ -1,13 +1,11 @@
 //! Starting again after a kill, a lost index, or a lost segment.
 
 use crate::support::{World, runtime};
-use esker_env::{Disk, OpenMode};
+use esker_env::{Disk, OpenMode, RateLimit};
 use esker_rpc::{Storage, StorageError};
 use esker_storage::contract::{FENCE, blob, body, content, list, read_all};
 use esker_storage::format::{FileHeader, Fragment, FragmentKind, Record, record::HEADER_BYTES};
-use esker_storage::{
-    ClusterId, DataDir, Identity, IndexStart, OpenError, RebuildReason, SegmentStore, Throttle,
-};
+use esker_storage::{ClusterId, DataDir, Identity, IndexStart, OpenError, RebuildReason, SegmentStore};
 use esker_types::NodeId;
 use std::sync::Arc;
 
@@ -186,7 +184,7 @@ fn a_reader_survives_deletion_and_compaction_or_ends_with_a_clean_error() {
         let mut moved = store.get(blob(1), range).await.unwrap();
         let mut deleted = store.get(blob(2), range).await.unwrap();
         for facts in store.segment_facts().await.unwrap() {
-            assert!(store.compact_segment(facts.number, Throttle::Unlimited).await.unwrap().removed);
+            assert!(store.compact_segment(facts.number, &RateLimit::unlimited()).await.unwrap().removed);
         }
         store.delete(&[blob(2)]).await.unwrap();
         let mut bytes = Vec::new();

@@ -2,10 +2,10 @@
 //! claimed, and is whole again once it is put again.
 
 use crate::support::{World, replica, runtime};
-use esker_env::{Disk, OpenMode, Random as _, SeededRandom, SimDisk};
+use esker_env::{Disk, OpenMode, Random as _, RateLimit, SeededRandom, SimDisk};
 use esker_rpc::{Storage, StorageError};
 use esker_storage::contract::{FENCE, blob, body, content, list, read_all};
-use esker_storage::{OpenReport, Round, SegmentStore, Throttle};
+use esker_storage::{OpenReport, Round, SegmentStore};
 use esker_types::BlobId;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -62,7 +62,7 @@ async fn whole(store: &SegmentStore) -> BTreeSet<BlobId> {
 async fn scrub(store: &SegmentStore) -> BTreeSet<BlobId> {
     let mut corrupt = BTreeSet::new();
     loop {
-        let report = store.scrub_step(1 << 20, Throttle::Unlimited).await.unwrap();
+        let report = store.scrub_step(1 << 20, &RateLimit::unlimited()).await.unwrap();
         corrupt.extend(report.corrupt);
         if report.round == Round::Finished {
             return corrupt;
