@@ -44,7 +44,7 @@ pub use deliveries::{NetworkSinks, Sinks};
 pub use departed_nodes::RaftMembers;
 pub use esker_sinks::{Message, Sink, SinkError, Target};
 pub use import::{HttpSources, ImportSource, Sources};
-pub use runner::{Jobs, Pacer};
+pub use runner::Jobs;
 pub use settings::{FeedTiming, JobSettings, WalkTiming};
 pub use start::{JobComponents, UserJobComponents};
 pub use telemetry::METRICS;

@@ -17,7 +17,7 @@ use crate::lost_nodes::LostNodes;
 use crate::mirrors::Mirrors;
 use crate::placement::Placement;
 use crate::queues::Queues;
-use crate::runner::{Jobs, Pacer};
+use crate::runner::{Jobs, paced};
 use crate::settings::JobSettings;
 use crate::snapshots::Snapshots;
 use crate::stored::StoredJobs;
@@ -31,6 +31,7 @@ use esker_client::Transport;
 use esker_cluster::background::Liveness;
 use esker_cluster::stripe::Census;
 use esker_cluster::{StorageNodes, ViewHandle};
+use esker_env::Load;
 use esker_objects::Objects;
 use esker_objects::jobs::RemovalLog;
 use esker_rpc::{BlobStore, Proposer};
@@ -46,7 +47,7 @@ pub struct JobComponents {
     /// The metadata layer.
     pub proposer: Proposer,
     /// Slows bulk work down while clients write.
-    pub pacer: Pacer,
+    pub load: Load,
     /// The blobs of the cluster.
     pub blobs: Arc<dyn BlobStore>,
     /// The topology.
@@ -78,23 +79,23 @@ pub struct UserJobComponents {
     /// How deliveries reach webhooks and brokers.
     pub sinks: Arc<dyn Sinks>,
     /// Slows bulk work down while clients write.
-    pub pacer: Pacer,
+    pub load: Load,
 }
 
 impl Jobs {
     /// Starts to run this process's share of the jobs that act for users.
     pub fn start_for_users(&self, components: UserJobComponents) -> UserJobs {
-        let UserJobComponents { objects, local, removal_log, sources, sinks, pacer } = components;
-        self.share(Undo(Arc::clone(&objects)), pacer.clone());
+        let UserJobComponents { objects, local, removal_log, sources, sinks, load } = components;
+        self.share(Undo(Arc::clone(&objects)), load.clone());
         if let Some(local) = local {
-            self.share(Batch::new(Arc::clone(&objects), local), pacer.clone());
+            self.share(Batch::new(Arc::clone(&objects), local), load.clone());
         }
         let deliveries = Deliveries::new(Arc::clone(&objects), sinks);
         let mirrors = Mirrors::new(Arc::clone(&objects), deliveries.clone());
         let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources, mirrors.clone());
-        self.share(stored.clone(), pacer.clone());
-        self.share(deliveries.clone(), pacer.clone());
-        self.share(mirrors.clone(), pacer);
+        self.share(stored.clone(), load.clone());
+        self.share(deliveries.clone(), load.clone());
+        self.share(mirrors.clone(), load);
         let (undo, batch) = (UndoFamily(objects.clone()), BatchFamily(objects.clone()));
         UserJobs {
             cluster: ClusterFamily(objects.clone()),
@@ -157,7 +158,7 @@ fn of_cluster(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Bo
 
 /// The jobs of a group's leader.
 fn of_group(components: &JobComponents, settings: &JobSettings, group: GroupId) -> Vec<Box<dyn LeaderJob>> {
-    let JobComponents { proposer, pacer, blobs, .. } = components;
+    let JobComponents { proposer, load, blobs, .. } = components;
     let mut jobs: Vec<Box<dyn LeaderJob>> = Vec::new();
     let (proposer, interval) = (proposer.clone(), settings.upkeep_interval);
     let new_buckets = settings.new_buckets;
@@ -167,7 +168,7 @@ fn of_group(components: &JobComponents, settings: &JobSettings, group: GroupId) 
     jobs.push(Box::new(Usage { group, proposer: proposer.clone(), interval, is_complete: false }));
     jobs.push(Box::new(Lifecycle {
         group,
-        proposer: pacer.proposer(proposer.clone()),
+        proposer: paced(proposer.clone(), load),
         interval,
         calendar: settings.calendar,
         steps: Steps::default(),

@@ -3,13 +3,14 @@
 use crate::forming::Settled;
 use crate::metadata_client::MetadataClient;
 use crate::open_stores::World;
+use esker_env::Load;
 
 use crate::settings::Settings;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
 use esker_gateway::Gateway;
 use esker_jobs::{
-    FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, NetworkSinks, Pacer, UserJobComponents,
+    FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, NetworkSinks, UserJobComponents,
 };
 use esker_storage::NodeStore;
 use esker_types::{BlobId, GroupId, NodeId, NodeRole};
@@ -69,7 +70,7 @@ impl BackgroundWork {
             views: views.clone(),
             nodes: nodes.clone(),
             damage,
-            client_requests: world.client_requests.clone(),
+            load: access.load(world),
             is_voter: Box::new(move || {
                 replicas.as_ref().is_some_and(|replicas| replicas.votes(GroupId::DIRECTORY))
             }),
@@ -79,7 +80,7 @@ impl BackgroundWork {
         let background = Background::start(components, chosen, &stop);
         let components = JobComponents {
             proposer: world.hooks.job_proposer(proposer),
-            pacer: access.pacer(),
+            load: access.load(world),
             blobs,
             views,
             nodes,
@@ -102,11 +103,11 @@ impl BackgroundWork {
 }
 
 /// Runs the jobs that act for users beside a gateway, until `stop` is cancelled.
-pub fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &CancellationToken) {
+pub fn start_user_jobs(gateway: &Gateway, load: Load, stop: &CancellationToken) {
     let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
     let (removal_log, sources) = (gateway.removal_log(), Arc::new(HttpSources));
     let sinks = Arc::new(NetworkSinks(Arc::clone(&objects.clock)));
-    let components = UserJobComponents { objects, local, removal_log, sources, sinks, pacer };
+    let components = UserJobComponents { objects, local, removal_log, sources, sinks, load };
     let jobs = Jobs::new(stop);
     gateway.serve_jobs(Arc::new(jobs.start_for_users(components)));
     // A gateway that stops waits for these tasks, among which are the removals that jobs have under way.

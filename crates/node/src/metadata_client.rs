@@ -9,8 +9,8 @@ use crate::open_stores::World;
 
 use crate::unjoined_node::UnjoinedNode;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
-use esker_env::Clock;
-use esker_jobs::{Pacer, RaftMembers};
+use esker_env::{Clock, Load};
+use esker_jobs::RaftMembers;
 use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
@@ -123,10 +123,13 @@ impl MetadataClient {
         Proposer::new(self.metadata.clone(), self.clock.clone(), world.random.clone())
     }
 
-    /// Detects client load by this node's logs.
-    pub fn pacer(&self) -> Pacer {
-        let replicas = self.replicas.clone();
-        Pacer::new(move |group| replicas.as_ref()?.status(group).ok()?.last_log_index)
+    /// Detects client load by the process's gateway and this node's logs.
+    pub fn load(&self, world: &World) -> Load {
+        let load = Load::of_requests(world.client_requests.clone());
+        let Some(replicas) = self.replicas.clone() else { return load };
+        let logs = replicas.clone();
+        load.with_writes(move || replicas.object_writes())
+            .with_logs(move |group| logs.status(group).ok()?.last_log_index)
     }
 
     /// The members of the Raft groups.

@@ -24,10 +24,9 @@ use esker_client::api::cluster::upgrade::COMMAND;
 use esker_cluster::background::Background;
 use esker_cluster::stripe::Census;
 use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions};
-use esker_env::Clock;
+use esker_env::{Clock, Load};
 use esker_gateway::IdentityKeys;
 use esker_index::command::{CommandBody, SetClusterSettings};
-use esker_jobs::Pacer;
 use esker_kv::Engine;
 use esker_metadata::MetadataNode;
 use esker_rpc::transport::NodeAddress;
@@ -54,6 +53,7 @@ pub struct Node {
     scrub: Option<IndexScrub>,
     metadata: Option<MetadataNode>,
     access: MetadataClient,
+    load: Load,
     /// None without the storage role.
     pub storage: Option<Arc<NodeStore>>,
     blobs: Arc<ReplicatedStore>,
@@ -81,7 +81,7 @@ pub struct Backend {
     /// Answers operators.
     pub control: Arc<dyn AdminApi>,
     /// Makes jobs yield to clients.
-    pub pacer: Pacer,
+    pub load: Load,
 }
 
 impl Node {
@@ -257,6 +257,7 @@ impl Node {
         access.go_on(unjoined_node.control.clone().watch_disks());
         access.go_on(unjoined_node.control.clone().call_roll(unjoined_node.dial.clone()));
         Ok(Node {
+            load: access.load(world),
             unjoined_node,
             engine,
             scrub,
@@ -287,7 +288,7 @@ impl Node {
             identity_keys: Arc::new(self.identity_key()),
             clock: self.access.clock.clone(),
             control: self.control(),
-            pacer: self.access.pacer(),
+            load: self.load.clone(),
         }
     }
 

@@ -258,7 +258,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
             components,
             esker_gateway::Settings { ports, ..gateway_settings(settings, cluster, tls) },
         );
-        esker_node::background::start_user_jobs(&gateway, backend.pacer, &ways.stop);
+        esker_node::background::start_user_jobs(&gateway, backend.load, &ways.stop);
         let ports = (address.port(), website_address.map(|address| address.port()));
         console_ports.open_pages(gateway.local_client(), ports, settings, &world);
         // The console has its own listener, which was there before the gateway and stays longer.

@@ -45,7 +45,7 @@ use crate::stripe::StripeRows;
 use crate::telemetry::{self, Snapshot};
 use crate::topology_watch::ViewHandle;
 use counters::Counters;
-use esker_env::RateLimit;
+use esker_env::{Load, RateLimit};
 use esker_rpc::{Proposer, StripeWorker};
 use esker_types::{NodeId, PlacementGroup};
 use passes::Bookmark;
@@ -53,7 +53,6 @@ use report::Report;
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use task_context::TaskContext;
 use tokio::sync::{Semaphore, mpsc};
@@ -73,8 +72,8 @@ pub struct BackgroundComponents {
     pub nodes: Arc<StorageNodes>,
     /// Replicas that were found damaged or missing.
     pub damage: mpsc::Receiver<Damage>,
-    /// How many requests the gateway of this process has received.
-    pub client_requests: Arc<AtomicU64>,
+    /// Coding yields to it.
+    pub load: Load,
     /// Whether this node votes in group 0 now, and so may have to decide about the others at any moment.
     pub is_voter: Box<dyn Fn() -> bool + Send + Sync>,
 }
@@ -107,7 +106,7 @@ impl Background {
         settings: BackgroundSettings,
         stop: &CancellationToken,
     ) -> Background {
-        let BackgroundComponents { proposer, views, nodes, damage, client_requests, is_voter } = components;
+        let BackgroundComponents { proposer, views, nodes, damage, load, is_voter } = components;
         let background = Background {
             own: nodes.own().map(|own| own.node),
             views: views.clone(),
@@ -128,7 +127,7 @@ impl Background {
                 proposer,
                 rate_limit: RateLimit::new(settings.move_bytes_per_second.get()),
                 coding_limit: RateLimit::new(settings.move_bytes_per_second.get()),
-                yielding: Yielding::new(client_requests),
+                yielding: Yielding::new(load),
                 stripe_memory: Semaphore::new(worker::MEMORY_BYTES),
                 coding_bookmark: Bookmark::default(),
                 surplus_bookmark: Bookmark::default(),

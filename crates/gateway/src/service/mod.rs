@@ -16,7 +16,7 @@ pub(crate) use website::WebsitePort;
 use crate::arrival::Arrival;
 use crate::auth::Authenticator;
 use crate::calls::{self, Calls, Doors};
-use crate::core::{Core, Moment};
+use crate::core::{Core, Times};
 use crate::cors::{Cors, Sender};
 use crate::error_reply::error_reply;
 use crate::health::Probe;
@@ -85,7 +85,10 @@ impl Progress {
 
 impl Handler for S3Service {
     fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> impl Future<Output = Reply> + Send {
-        self.core.client_requests.fetch_add(1, Ordering::Relaxed);
+        // Watching a job must not slow it down.
+        if !request.uri().path().starts_with("/_esker/") {
+            self.core.client_requests.fetch_add(1, Ordering::Relaxed);
+        }
         self.receive(request.map(Either::Left), peer)
     }
 
@@ -148,7 +151,7 @@ impl S3Service {
         let remainder = body.remainder();
         let mut progress = Progress::new(began);
         let scheme = client_scheme(&head.headers, peer, &self.core.settings.trusted_proxies);
-        let at = Moment { time_of_day: arrived_at, access_time: self.core.access_time(arrived_at) };
+        let at = Times { time_of_day: arrived_at, access_time: self.core.access_time(arrived_at) };
         let arrival = Arrival {
             core: &self.core,
             head: &head,

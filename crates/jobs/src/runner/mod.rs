@@ -6,10 +6,11 @@ mod pacer;
 mod search;
 mod shared;
 
-pub use pacer::Pacer;
+pub(crate) use pacer::paced;
 
 use crate::job::{LeaderJob, SharedKind};
 use esker_cluster::{ViewHandle, WakeUp};
+use esker_env::Load;
 use esker_rpc::Proposer;
 use esker_types::GroupId;
 use std::collections::BTreeSet;
@@ -68,8 +69,8 @@ impl Jobs {
     }
 
     /// Runs this process's share of the jobs of a kind.
-    pub(crate) fn share(&self, kind: impl SharedKind, pacer: Pacer) {
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(shared::run(kind, pacer)));
+    pub(crate) fn share(&self, kind: impl SharedKind, load: Load) {
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(shared::run(kind, load)));
     }
 
     /// Waits until all jobs have stopped.

@@ -1,52 +1,29 @@
 //! Keeps bulk work from slowing clients down.
 //!
-//! If others appended to the log while a step ran, the job rests several times as long as the step took. So it runs at full
-//! speed on an idle group, and takes about a sixth of the time on a busy one, whatever the hardware.
+//! A job rests after a step if its gateway is busy, or if others appended to the log meanwhile. So it runs at full speed on
+//! an idle group, and takes about a sixth of the time on a busy one, whatever the hardware.
 
 use async_trait::async_trait;
+use esker_env::{Load, LoadLevel};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
 use esker_rpc::{Metadata, MetadataError, Proposal, Proposer};
 use esker_types::{FormatLevel, GroupId};
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const REST_FACTOR: u32 = 5;
-/// A step that waited for an election has earned no longer rest than this.
-const REST_MAX: Duration = Duration::from_secs(2);
 /// How many of a job's own entries may reach this node's log after the step that proposed them: a follower can lag.
 const LAG_MAX: u64 = 4;
 
-type LogEnd = dyn Fn(GroupId) -> Option<u64> + Send + Sync;
-
-/// Detects client load. The default detects none.
-#[derive(Clone, Default)]
-pub struct Pacer(Option<Arc<LogEnd>>);
-
-impl Pacer {
-    /// `log_end` returns the index of the last entry in this node's log of a group, if it has one.
-    pub fn new(log_end: impl Fn(GroupId) -> Option<u64> + Send + Sync + 'static) -> Pacer {
-        Pacer(Some(Arc::new(log_end)))
-    }
-
-    /// A proposer that rests after each call, for a job whose rounds are too long to be paced as a whole.
-    pub(crate) fn proposer(&self, proposer: Proposer) -> Proposer {
-        proposer.wrap(|inner| Arc::new(Paced { inner, pacer: self.clone() }))
-    }
-}
-
-impl fmt::Debug for Pacer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Pacer")
-    }
+/// A proposer that rests after each call, for a job whose rounds are too long to be paced as a whole.
+pub(crate) fn paced(proposer: Proposer, load: &Load) -> Proposer {
+    proposer.wrap(|inner| Arc::new(Paced { inner, load: load.clone() }))
 }
 
 /// The pace of one job.
 pub(super) struct Pace {
-    pacer: Pacer,
+    load: Load,
     group: GroupId,
     /// The job's own entries that were not yet seen in the log.
     own: AtomicU64,
@@ -56,8 +33,8 @@ pub(super) struct Pace {
 pub(super) type StepStart = (Option<u64>, Instant);
 
 impl Pace {
-    pub(super) fn new(pacer: Pacer, group: GroupId) -> Pace {
-        Pace { pacer, group, own: AtomicU64::new(0) }
+    pub(super) fn new(load: Load, group: GroupId) -> Pace {
+        Pace { load, group, own: AtomicU64::new(0) }
     }
 
     pub(super) fn begin(&self) -> StepStart {
@@ -69,28 +46,30 @@ impl Pace {
         self.own.fetch_add(commands, Ordering::Relaxed);
     }
 
-    /// Rests if the log grew by more than was expected.
+    /// Rests if clients are busy. They are if the log grew by more than was expected.
     pub(super) async fn rest(&self, (before, began): StepStart) {
         let appended = before.zip(self.log_end()).map_or(0, |(before, after)| after.saturating_sub(before));
-        match self.own.swap(0, Ordering::Relaxed).checked_sub(appended) {
-            Some(unseen) => self.expect(unseen.min(LAG_MAX)),
-            None => sleep((began.elapsed() * REST_FACTOR).min(REST_MAX)).await,
+        let unseen = self.own.swap(0, Ordering::Relaxed).checked_sub(appended);
+        self.expect(unseen.unwrap_or(0).min(LAG_MAX));
+        let level = if unseen.is_some() { self.load.request_level() } else { LoadLevel::FULL };
+        if level > LoadLevel::IDLE {
+            sleep(level.rest(began.elapsed())).await;
         }
     }
 
     fn log_end(&self) -> Option<u64> {
-        self.pacer.0.as_ref()?(self.group)
+        self.load.log_end(self.group)
     }
 }
 
 struct Paced {
     inner: Arc<dyn Metadata>,
-    pacer: Pacer,
+    load: Load,
 }
 
 impl Paced {
     async fn call<T>(&self, group: GroupId, commands: u64, call: impl Future<Output = T>) -> T {
-        let pace = Pace::new(self.pacer.clone(), group);
+        let pace = Pace::new(self.load.clone(), group);
         let (began, result) = (pace.begin(), call.await);
         pace.expect(commands);
         pace.rest(began).await;
@@ -120,12 +99,16 @@ impl Metadata for Paced {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     #[tokio::test(start_paused = true)]
     async fn it_rests_only_if_others_wrote_meanwhile() {
         let end = Arc::new(AtomicU64::new(7));
         let log = Arc::clone(&end);
-        let pace = Pace::new(Pacer::new(move |_| Some(log.load(Ordering::Relaxed))), GroupId::DIRECTORY);
+        let pace = Pace::new(
+            Load::default().with_logs(move |_| Some(log.load(Ordering::Relaxed))),
+            GroupId::DIRECTORY,
+        );
         // The fourth step's own entry arrives during the fifth.
         let steps = [(1, 10, 10), (2, 10, 60), (2, 5_000, 7_000), (0, 10, 10), (2, 10, 10), (2, 10, 60)];
         for (appended, took, with_rest) in steps {

@@ -2,11 +2,11 @@
 //!
 //! Nothing here keeps two nodes off one job. That is left to the job's row, which refuses the slower one.
 
-use super::Pacer;
 use super::monitor::{Monitor, Running};
 use super::pacer::Pace;
 use super::search::Search;
 use crate::job::{Found, SharedKind, Step, StepError};
+use esker_env::Load;
 use futures::FutureExt;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl Known {
 }
 
 /// Runs jobs until it is dropped.
-pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
+pub(super) async fn run<K: SharedKind>(kind: K, load: Load) {
     let (mut handovers, kind) = (kind.handovers(), Arc::new(kind));
     let (mut known, mut handed_over) = (BTreeMap::<K::Id, Known>::new(), BTreeSet::new());
     let has_queue = Arc::new(AtomicBool::new(false));
@@ -87,7 +87,7 @@ pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
                 let attempt = attempt(
                     Arc::clone(&kind),
                     found,
-                    pacer.clone(),
+                    load.clone(),
                     job.monitor.clone(),
                     Arc::clone(&has_queue),
                 );
@@ -116,12 +116,12 @@ async fn next_handovers<Id: Clone + Ord>(handovers: Option<&mut Receiver<Id>>) -
 async fn attempt<K: SharedKind>(
     kind: Arc<K>,
     found: Found<K::Id>,
-    pacer: Pacer,
+    load: Load,
     mut monitor: Monitor,
     has_queue: Arc<AtomicBool>,
 ) -> (Monitor, Instant) {
     let _running = Running::new(found.kind);
-    let pace = Pace::new(if K::IS_PACED { pacer } else { Pacer::default() }, found.group);
+    let pace = Pace::new(if K::IS_PACED { load } else { Load::default() }, found.group);
     let ended = tokio::select! {
         biased;
         ended = steps(&*kind, &found, &pace, &mut monitor, &has_queue) => ended,

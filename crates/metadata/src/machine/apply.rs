@@ -1,9 +1,10 @@
 //! Applies a chunk of log entries as one batch.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use esker_index::command::Command;
+use esker_index::command::{Command, CommandBody};
 use esker_index::rows::{Overlay, RowsError};
 use openraft::EntryPayload;
 
@@ -74,6 +75,9 @@ fn effects(rows: &GroupRows, chunk: &Chunk, refused: &BTreeSet<u64>) -> Result<E
             EntryPayload::Normal(CommandBytes(bytes)) => {
                 let command =
                     Command::decode(bytes.clone()).map_err(|error| Stopped::Failed(error.into()))?;
+                if matches!(command.body.unguarded(), CommandBody::Object(_) | CommandBody::Upload(_)) {
+                    rows.object_writes.fetch_add(1, Ordering::Relaxed);
+                }
                 match esker_index::apply(&mut overlay, rows.group(), &command) {
                     Ok(outcome) => Applied::Command(outcome),
                     Err(RowsError::Engine(_)) if responder.is_some() && is_corrupt_and_alone(rows, &meta) => {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -91,6 +92,11 @@ impl MetadataHandle {
     /// The share of time that this node's replica has lately spent applying entries, from 0 to 1.
     pub fn apply_busy(&self, group: GroupId) -> Option<f64> {
         self.groups.get(group).map(|group| group.apply_busy())
+    }
+
+    /// How many commands about objects and uploads this node's replicas have applied, from any gateway.
+    pub fn object_writes(&self) -> u64 {
+        self.groups.all().iter().map(|group| group.rows().object_writes.load(Ordering::Relaxed)).sum()
     }
 
     /// The voters of group 0, and of each further group in which this node votes.

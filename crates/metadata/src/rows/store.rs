@@ -61,6 +61,8 @@ pub(crate) struct GroupRows {
     level: AtomicU16,
     /// The queries that wait for a row.
     pub(crate) waiters: Waiters,
+    /// Commands about objects and uploads that were applied since the rows were opened.
+    pub(crate) object_writes: AtomicU64,
 }
 
 impl GroupRows {
@@ -101,6 +103,7 @@ impl GroupRows {
             current: RwLock::new(Arc::new(RowsView { rows, pointer, bounds })),
             next_generation,
             applied_entries,
+            object_writes: AtomicU64::new(0),
             clock: RwLock::new(record.clock()),
             level: AtomicU16::new(record.level.number()),
             waiters: Waiters::default(),
@@ -130,6 +133,7 @@ impl GroupRows {
             current,
             next_generation,
             applied_entries,
+            object_writes: AtomicU64::new(0),
             clock,
             level,
             waiters,

@@ -175,7 +175,7 @@ impl DiskNodes {
             blobs: Arc::new(blobs.with_erasure_memory(world.erasure_memory.clone())),
             identity_keys: switch.clone(),
             clock: switch.clone(),
-            pacer: switch.pacer(),
+            load: switch.load(world),
             control: switch,
         };
         Ok((cluster, backend, first.serving().keys.own.clone()))

@@ -2,12 +2,12 @@
 
 use super::local_node::{LocalNode, LocalNodes, STOPPED};
 use async_trait::async_trait;
-use esker_env::Clock;
+use esker_env::{Clock, Load};
 use esker_gateway::IdentityKeys;
 use esker_iam::IdentityKey;
 use esker_index::outcome::{Outcome, Refusal};
 use esker_index::query::{Answer, Query};
-use esker_jobs::Pacer;
+use esker_node::open_stores::World;
 use esker_rpc::{
     AdminApi, AdminRequest, BackupReply, BackupRequest, ControlError, Metadata, MetadataError, Proposal,
 };
@@ -36,10 +36,10 @@ impl Switch {
         Switch { nodes, own_clock, levels: Mutex::default() }
     }
 
-    /// Detects client load by the chosen node's logs.
-    pub(super) fn pacer(&self) -> Pacer {
+    /// Detects client load by the process's gateway and the chosen node's logs.
+    pub(super) fn load(&self, world: &World) -> Load {
         let nodes = self.nodes.clone();
-        Pacer::new(move |group| {
+        Load::of_requests(world.client_requests.clone()).with_logs(move |group| {
             nodes.chosen()?.serving().probe.replicas.as_ref()?.status(group).ok()?.last_log_index
         })
     }

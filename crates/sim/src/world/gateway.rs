@@ -16,9 +16,9 @@ use esker_cluster::{
     DamageSink, ErasureMemory, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions,
     TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
-use esker_env::{Random as _, SeededRandom};
+use esker_env::{Load, Random as _, SeededRandom};
 use esker_iam::IdentityKey;
-use esker_jobs::{Jobs, Pacer, UserJobComponents};
+use esker_jobs::{Jobs, UserJobComponents};
 use esker_objects::route::BucketRef;
 use esker_objects::{Components, Objects, Settings};
 use esker_rpc::grpc::RemoteMetadata;
@@ -150,7 +150,7 @@ pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents
         removal_log: None,
         sources: Arc::new(gateway.plan.source.clone()),
         sinks: Arc::new(Webhook::new(gateway, session.objects.clone())),
-        pacer: Pacer::default(),
+        load: Load::default(),
     }
 }
 

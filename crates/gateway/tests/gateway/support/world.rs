@@ -4,10 +4,10 @@ use super::client::{ACCESS_KEY, Connection, RequestBuilder, SECRET_KEY};
 use super::source::FakeSource;
 use super::{FakeMetadata, FakeStorage};
 use async_trait::async_trait;
-use esker_env::{Clock, ManualClock, OsRandom};
+use esker_env::{Clock, Load, ManualClock, OsRandom};
 use esker_gateway::{Components, Gateway, Health, Listeners, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
-use esker_jobs::{Jobs, NetworkSinks, Pacer, UserJobComponents};
+use esker_jobs::{Jobs, NetworkSinks, UserJobComponents};
 use esker_objects::Objects;
 use esker_objects::jobs::{JobRemoval, RemovalLog};
 use esker_rpc::ControlError;
@@ -130,7 +130,7 @@ impl World {
             removal_log: Some(Arc::clone(&removals) as _),
             sources: Arc::new(source.clone()),
             sinks: Arc::new(NetworkSinks(Arc::clone(&objects.clock))),
-            pacer: Pacer::default(),
+            load: Load::default(),
         };
         gateway.serve_jobs(Arc::new(Jobs::new(&shutdown).start_for_users(components)));
         let listeners = Listeners { s3, console: Some(console), websites: None };

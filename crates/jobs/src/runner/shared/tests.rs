@@ -44,10 +44,10 @@ impl Counting {
         change(self.rows.lock().unwrap().entry(id).or_default())
     }
 
-    fn spawn(&self, node: char, pacer: Pacer) -> (broadcast::Sender<u8>, AbortOnDropHandle<()>) {
+    fn spawn(&self, node: char, load: Load) -> (broadcast::Sender<u8>, AbortOnDropHandle<()>) {
         let handovers = broadcast::Sender::new(8);
         let kind = Counting { node, handovers: handovers.clone(), ..self.clone() };
-        (handovers, AbortOnDropHandle::new(tokio::spawn(run(kind, pacer))))
+        (handovers, AbortOnDropHandle::new(tokio::spawn(run(kind, load))))
     }
 }
 
@@ -134,8 +134,7 @@ fn times(steps: &[Began]) -> Vec<u128> {
 #[tokio::test(start_paused = true)]
 async fn a_job_begins_where_it_was_handed_over_and_moves_only_when_that_node_dies() {
     let (kind, mut began) = jobs(&[3], SECOND * 20);
-    let ((handovers, first), _second) =
-        (kind.spawn('a', Pacer::default()), kind.spawn('b', Pacer::default()));
+    let ((handovers, first), _second) = (kind.spawn('a', Load::default()), kind.spawn('b', Load::default()));
     tokio::task::yield_now().await;
     handovers.send(0).unwrap();
     assert_eq!(began.recv().await, Some(Began { node: 'a', job: 0, millis: 0 }));
@@ -152,7 +151,7 @@ async fn transient_errors_are_retried_with_a_backoff_that_a_success_resets() {
     let (kind, mut began) = jobs(&[2], Duration::from_millis(10));
     let error = || StepError::Transient("no leader".to_owned());
     kind.row(0, |row| row.errors.extend((0..6).map(|_| error())));
-    let _node = kind.spawn('a', Pacer::default());
+    let _node = kind.spawn('a', Load::default());
     for second in [3, 4, 6, 10, 18, 34, 50] {
         assert_eq!(began.recv().await.unwrap().millis, second * 1_000);
     }
@@ -164,7 +163,7 @@ async fn transient_errors_are_retried_with_a_backoff_that_a_success_resets() {
 async fn a_permanent_error_pauses_the_job_until_it_is_resumed() {
     let (kind, mut began) = jobs(&[1], SECOND);
     kind.row(0, |row| row.errors.push_back(StepError::Permanent("the disk is full".to_owned())));
-    let _node = kind.spawn('a', Pacer::default());
+    let _node = kind.spawn('a', Load::default());
     assert_eq!(all(&mut began).await.len(), 1);
     assert_eq!(kind.row(0, |row| row.paused.take()).as_deref(), Some("the disk is full"));
     assert_eq!((all(&mut began).await.len(), kind.row(0, |row| row.left)), (1, 0));
@@ -173,7 +172,7 @@ async fn a_permanent_error_pauses_the_job_until_it_is_resumed() {
 #[tokio::test(start_paused = true)]
 async fn pausing_a_job_interrupts_a_long_step() {
     let (kind, mut began) = jobs(&[1], SECOND * 60);
-    let _node = kind.spawn('a', Pacer::default());
+    let _node = kind.spawn('a', Load::default());
     began.recv().await.unwrap();
     kind.row(0, |row| row.paused = Some(String::new()));
     assert_eq!((all(&mut began).await.len(), kind.row(0, |row| row.left)), (0, 1));
@@ -182,14 +181,14 @@ async fn pausing_a_job_interrupts_a_long_step() {
 #[tokio::test(start_paused = true)]
 async fn jobs_beyond_the_limit_wait_for_their_turn() {
     let (kind, mut began) = jobs(&[1, 1, 1], Duration::from_millis(9_500));
-    let _node = kind.spawn('a', Pacer::default());
+    let _node = kind.spawn('a', Load::default());
     assert_eq!(times(&all(&mut began).await), [3_000, 3_000, 13_000]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn long_jobs_take_turns_with_all_that_wait() {
     let (kind, mut began) = jobs(&[100, 100, 100, 100, 100, 1], Duration::from_millis(1_100));
-    let _node = kind.spawn('a', Pacer::default());
+    let _node = kind.spawn('a', Load::default());
     let steps = all(&mut began).await;
     let last = steps.iter().find(|step| step.job == 5).unwrap();
     assert!((23_000..30_000).contains(&last.millis), "it waits for two rounds: {last:?}");
@@ -201,7 +200,22 @@ async fn a_job_rests_between_steps_while_clients_write() {
     for (appended, expected) in [(1, [3_000, 3_010, 3_020]), (5, [3_000, 3_060, 3_120])] {
         let (kind, mut began) = jobs(&[3], Duration::from_millis(10));
         let end = AtomicU64::new(0);
-        let _node = kind.spawn('a', Pacer::new(move |_| Some(end.fetch_add(appended, Ordering::Relaxed))));
+        let _node = kind
+            .spawn('a', Load::default().with_logs(move |_| Some(end.fetch_add(appended, Ordering::Relaxed))));
+        assert_eq!(times(&all(&mut began).await), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_rests_between_steps_while_clients_only_read() {
+    for (reads_per_second, expected) in [(5, [3_000, 3_010, 3_020]), (100, [3_000, 3_060, 3_120])] {
+        let (kind, mut began) = jobs(&[3], Duration::from_millis(10));
+        let (requests, end) = (Arc::<AtomicU64>::default(), AtomicU64::new(0));
+        // The log grows by the job's own commands only.
+        let load =
+            Load::of_requests(requests.clone()).with_logs(move |_| Some(end.fetch_add(1, Ordering::Relaxed)));
+        let _node = kind.spawn('a', load);
+        requests.fetch_add(3 * reads_per_second, Ordering::Relaxed);
         assert_eq!(times(&all(&mut began).await), expected);
     }
 }

@@ -9,11 +9,11 @@ use esker_cluster::{
     Damage, DamageSink, Dial, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions,
     TopologyWatchOptions, TopologyWatcher,
 };
-use esker_env::{Clock, OsRandom, Random};
+use esker_env::{Clock, Load, OsRandom, Random};
 use esker_index::command::{Reclaim, RegisterNode, SetNodeState};
 use esker_index::outcome::{Done, Step};
 use esker_index::query::{GarbageWork, ListGarbage, PlacementState};
-use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, RaftMembers, WalkTiming};
+use esker_jobs::{JobComponents, JobSettings, Jobs, RaftMembers, WalkTiming};
 use esker_rpc::{Metadata, Proposer, Storage};
 use esker_types::{
     BlobId, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState, PlacementGroup, Timestamp,
@@ -176,7 +176,7 @@ impl World {
             views: views.clone(),
             nodes: Arc::clone(&nodes),
             damage: reports,
-            client_requests: Arc::default(),
+            load: Load::default(),
             is_voter: Box::new(move || node.0 <= 3),
         };
         let background = Background::start(components, self.background_settings(), &stop);
@@ -190,7 +190,7 @@ impl World {
         let census =
             Census { proposer: proposer.clone(), nodes: Arc::clone(&nodes), liveness: background.liveness() };
         let components = JobComponents {
-            pacer: Pacer::default(),
+            load: Load::default(),
             proposer,
             blobs: Arc::new(store),
             views,
