@@ -50,6 +50,8 @@ pub struct Settings {
 
     /// Objects of at most so many bytes are kept in the version index itself.
     pub inline_bytes_max: usize,
+    /// How long an upload's stripe waits for others to share its command.
+    pub stage_after: Duration,
     /// A request that takes the server itself longer is logged, with the time of each stage. None: no request is.
     pub slow_after: Option<Duration>,
     /// Whether every request is logged when it has ended.
@@ -163,7 +165,7 @@ impl Settings {
 
             inline_bytes_max: self.inline_bytes_max,
             unavailable: self.limits.unavailable,
-            ..esker_objects::Settings::default()
+            stage_after: self.stage_after,
         }
     }
 }
@@ -190,6 +192,7 @@ impl Default for Settings {
             tls: None,
 
             inline_bytes_max: objects.inline_bytes_max,
+            stage_after: objects.stage_after,
             slow_after: None,
             access_log: AccessLog::Off,
             request_limits: RequestLimits::default(),

@@ -3,6 +3,7 @@
 
 use crate::handle::Objects;
 use crate::metadata::ProposeError;
+use crate::mutant::Mutant;
 use crate::route::{BucketRef, Freshness, Route, no_such_bucket};
 use esker_index::command::CommandBody;
 use esker_index::outcome::{Done, Refusal};
@@ -27,7 +28,7 @@ impl Objects {
 
     /// A bucket's route.
     pub async fn route(&self, bucket: &BucketRef) -> Result<(Route, Freshness), S3Error> {
-        match bucket.bound {
+        match bucket.bound.filter(|_| !Mutant::FollowName.is_planted()) {
             Some(route) => Ok((route, Freshness::Fresh)),
             None => self.route_of_name(bucket).await,
         }

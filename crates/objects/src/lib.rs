@@ -30,6 +30,7 @@ pub mod jobs;
 pub mod key_ring;
 pub mod metadata;
 pub mod mirror;
+pub mod mutant;
 pub mod new_bucket;
 pub mod observer;
 pub mod queues;

@@ -510,6 +510,7 @@ fn gateway_settings(
         access_log: settings.access_log,
         request_limits: settings.request_limits,
         limits: limits(settings),
+        ..Default::default()
     }
 }
 

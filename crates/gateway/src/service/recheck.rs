@@ -11,6 +11,7 @@ use crate::ops::{self, Document, OpContext, Recheck};
 use crate::request_body::RequestBody;
 use esker_access::{Principal, Removal};
 use esker_objects::authorize::{Allowed, Knowledge};
+use esker_objects::mutant::Mutant;
 use esker_objects::route::no_such_bucket;
 use esker_s3::body::{BodyKind, BodyPlan};
 use esker_s3::form::Form;
@@ -41,8 +42,9 @@ impl Basis {
     }
 
     fn is_stale(self, core: &Core) -> bool {
-        core.clock.monotonic().saturating_sub(self.began) >= FRESH_FOR
-            || core.identities.latest().version() != self.identities
+        let is_stale = core.clock.monotonic().saturating_sub(self.began) >= FRESH_FOR
+            || core.identities.latest().version() != self.identities;
+        is_stale && !Mutant::SkipRecheck.is_planted()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::operations::names_version;
 use super::{Actor, Sender};
+use crate::mutant::Mutant;
 use esker_access::{BucketAccess, Operation as Row, Policies, Surface};
 use esker_s3::request::operation::{BucketSnapshots, SnapshotAction};
 use esker_s3::request::{Operation, Request};
@@ -18,7 +19,7 @@ pub(super) fn of_origin(head: &Parts) -> Surface {
 /// operation gets the strictest rules.
 pub(super) fn of_request(request: &Request, row: Row) -> Surface {
     match row {
-        _ if request.at.is_some() => Surface::History,
+        _ if request.at.is_some() && !Mutant::LenientViews.is_planted() => Surface::History,
         Row::CopyObject | Row::UploadPartCopy
             if request.operation.facts().source.is_some_and(|it| it.at.is_none()) =>
         {
