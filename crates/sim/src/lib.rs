@@ -3,7 +3,7 @@
 //! A seed decides how large a cluster is, what its clients do and what fails when. What clients were told is checked
 //! against what is there in the end; the run ends with everything healed, and then all must become well again.
 //!
-//! Clients and jobs run the product's own code (`esker_objects`, `esker_jobs`), without HTTP. `docs/internals/simulator.md`
+//! Clients send signed requests to the product's gateway, and jobs run on its runner. `docs/internals/simulator.md`
 //! lists what is checked.
 //!
 //! Half of the seeds begin at the newest format level. The others begin at an earlier one, which an operator raises
@@ -26,6 +26,7 @@ pub mod oracle;
 pub mod run;
 pub mod scale;
 pub mod scenarios;
+pub mod tenants;
 pub mod trace;
 pub mod watch;
 pub mod world;

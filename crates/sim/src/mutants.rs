@@ -9,6 +9,7 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, GetFeed, Query};
 use esker_index::records::{ShardRef, StripeRecord};
+use esker_objects::mutant::Mutant as Switch;
 use esker_rpc::testing::{Delegate, MetadataDelegate};
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, Proposer,
@@ -63,9 +64,26 @@ pub enum Mutant {
     NeverScrub,
     /// Trimming moves a feed's readers to its end instead of waiting for them.
     SkipReaders,
+    /// A request with a slow body acts on whichever bucket has the name by then.
+    FollowName,
+    /// A request is not decided again after a slow body.
+    SkipRecheck,
+    /// Views pass a Deny of the plain action.
+    LenientViews,
 }
 
 impl Mutant {
+    /// The switches inside the product that make it, if no decorator can.
+    pub fn switches(self) -> &'static [Switch] {
+        match self {
+            // The second decision would notice the other bucket.
+            Mutant::FollowName => &[Switch::FollowName, Switch::SkipRecheck],
+            Mutant::SkipRecheck => &[Switch::SkipRecheck],
+            Mutant::LenientViews => &[Switch::LenientViews],
+            _ => &[],
+        }
+    }
+
     /// Whether it shows only in a seed with erasure coding.
     pub fn needs_coding(self) -> bool {
         matches!(

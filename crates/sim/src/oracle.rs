@@ -5,7 +5,7 @@ use esker_checker::{
     Action, Condition, Entry, History, Listed, Listing, Moment, Operation, Pages, ReadOutcome,
 };
 use esker_checker::{Value, WriteOutcome};
-use esker_types::{ETag, Sequence, StorageClass, VersionLock, VersionUuid};
+use esker_types::{ETag, StorageClass, VersionLock, VersionUuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,8 +24,8 @@ struct State {
     history: History,
     /// The authors and storage classes that acknowledged versions were written with.
     labels: BTreeMap<VersionUuid, (Option<String>, StorageClass)>,
-    /// The entity tags and sequences that writes of values were answered with.
-    receipts: BTreeMap<Value, (ETag, Sequence)>,
+    /// The entity tags that writes of values were answered with.
+    receipts: BTreeMap<Value, ETag>,
     /// The locks that values are written with.
     locks: BTreeMap<Value, VersionLock>,
     /// The last value that was drawn before a key of the ring was known to be active.
@@ -115,19 +115,14 @@ impl Oracle {
         self.lock().labels.get(&version).cloned()
     }
 
-    /// Notes the entity tag and the sequence of an acknowledged write.
-    pub fn tagged(&self, value: Value, tag: ETag, sequence: Sequence) {
-        self.lock().receipts.insert(value, (tag, sequence));
+    /// Notes the entity tag of an acknowledged write.
+    pub fn tagged(&self, value: Value, tag: ETag) {
+        self.lock().receipts.insert(value, tag);
     }
 
     /// A value's entity tag, if its write was acknowledged.
     pub fn tag_of(&self, value: Value) -> Option<ETag> {
-        self.lock().receipts.get(&value).map(|(tag, _)| tag.clone())
-    }
-
-    /// A value's sequence, if its write was acknowledged.
-    pub fn sequence_of(&self, value: Value) -> Option<Sequence> {
-        self.lock().receipts.get(&value).map(|(_, sequence)| *sequence)
+        self.lock().receipts.get(&value).cloned()
     }
 
     /// Notes the lock that a value is about to be written with.

@@ -60,6 +60,7 @@ pub struct Report {
 /// Runs a seed, with a mistake in the product if one is wanted. `groups` overrides the seed's number of groups.
 pub fn run(seed: u64, mutant: Option<Mutant>, groups: Option<NonZeroU16>) -> Report {
     determinism::seed(seed);
+    mutant.into_iter().flat_map(Mutant::switches).for_each(|switch| switch.plant());
     std::panic::set_hook(Box::new(|panic| {
         PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(panic.to_string());
     }));

@@ -36,113 +36,132 @@ fn found(mutant: &str, seeds: &str, verdict: &str) {
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn replicas_that_nobody_repairs_are_found() {
-    found("forget-late", "12..36", "0 repairs are listed");
+    found("forget-late", "0..200", "0 repairs are listed");
 }
 
 #[test]
 fn a_replaced_first_node_that_founds_a_second_store_is_found() {
-    found("deaf-founder", "0..60", "is in a second store");
+    found("deaf-founder", "0..200", "is in a second store");
 }
 
 #[test]
 fn reads_that_skip_the_leader_are_found() {
     found(
         "stale-reads",
-        "1..24",
+        "0..200",
         "the order is not that of time|no order of operations explains|was written when all was well, and read as",
     );
 }
 
 #[test]
 fn data_that_is_acknowledged_too_early_is_found() {
-    found("early-ack", "0..12", "and then stored");
+    found("early-ack", "0..200", "and then stored");
 }
 
 #[test]
 fn puts_that_slip_past_a_fence_are_found() {
-    found("skip-fence", "0..12", "and then stored");
+    found("skip-fence", "0..200", "and then stored");
 }
 
 #[test]
 fn data_that_is_swept_although_a_version_has_it_is_found() {
-    found("sweep-held", "0..12", "which it has to have");
+    found("sweep-held", "0..200", "which it has to have");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_without_their_authors_are_found() {
-    found("forget-authors", "2..14", "was written by");
+    found("forget-authors", "0..200", "was written by");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn removals_that_the_past_forgets_are_found() {
-    found("forget-removals", "2..14", "is not remembered");
+    found("forget-removals", "0..200", "is not remembered");
 }
 
 #[test]
 fn locked_versions_that_expire_are_found() {
-    found("forget-locks", "2..24", "although it was written with");
+    found("forget-locks", "0..200", "although it was written with");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_that_expire_early_are_found() {
-    found("expire-early", "2..24", "although it is due at");
+    found("expire-early", "0..200", "although it is due at");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_that_never_expire_are_found() {
-    found("expire-never", "2..24", "has not expired");
+    found("expire-never", "0..200", "has not expired");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn keys_that_an_undo_skips_are_found() {
-    found("skip-undo-keys", "4..24", "did not return to");
+    found("skip-undo-keys", "0..200", "did not return to");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_that_a_job_leaves_unencrypted_are_found() {
-    found("skip-encryption", "5..24", "was encrypted, and");
+    found("skip-encryption", "0..200", "was encrypted, and");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn later_writes_that_a_job_empties_are_found() {
-    found("empty-later-writes", "0..24", "which was later");
+    found("empty-later-writes", "0..200", "which was later");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn stripes_that_lack_a_shard_are_found() {
-    found("partial-stripes", "6..24", "a shard that was never stored");
+    found("partial-stripes", "0..200", "a shard that was never stored");
 }
 
 #[test]
 fn replicas_that_go_before_their_stripe_is_committed_are_found() {
-    found("uncommitted-stripes", "6..24", "which it has to have");
+    found("uncommitted-stripes", "0..200", "which it has to have");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn shards_that_are_deleted_although_a_stripe_names_them_are_found() {
-    found("delete-refused-shards", "6..24", "which is in use");
+    found("delete-refused-shards", "0..200", "which is in use");
 }
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn rotten_shards_that_nobody_replaces_are_found() {
-    found("never-scrub", "23..60", "is still rotten");
+    found("never-scrub", "0..200", "is still rotten");
 }
 
 // changes 2
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
 fn trims_that_pass_unread_changes_are_found() {
-    found("skip-readers", "2..5", "was moved past unread changes");
+    found("skip-readers", "0..200", "was moved past unread changes");
+}
+
+// access 6
+#[test]
+fn requests_that_reach_a_later_bucket_of_the_same_name_are_found() {
+    found("follow-name", "0..200", "reached a later bucket");
+}
+
+// access 6
+#[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
+fn requests_that_outlive_their_permission_are_found() {
+    found("skip-recheck", "0..200", "outlived its permission");
+}
+
+// access 70
+#[test]
+fn views_that_pass_a_deny_are_found() {
+    found("lenient-views", "0..200", "route: View");
 }
 
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.

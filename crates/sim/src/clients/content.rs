@@ -12,8 +12,8 @@ use std::sync::LazyLock;
 /// The gateways keep objects of at most so many bytes in the index.
 pub const INLINE_BYTES_MAX: usize = 1024;
 /// The header that stores an object's value.
-const HEADER: &str = "x-amz-meta-value";
-/// Values from this one on are long enough for an upload of two parts, and from twice this one on for two blobs.
+pub const HEADER: &str = "x-amz-meta-value";
+/// Values from this one on are long enough for an upload of three parts, and from twice this one on for two blobs.
 const LARGE: u64 = 1_000_000_000;
 /// A prime, so that no block, fragment or part is a copy of another.
 const NOISE_BYTES: usize = 65_537;
@@ -36,7 +36,7 @@ pub fn value_of(object: &ObjectRecord) -> Value {
     Value(header.and_then(|(_, text)| text.parse().ok()).unwrap_or(0))
 }
 
-/// A value that is as unique as this one, and longer than the smallest part that S3 accepts before the last.
+/// A value that is as unique as this one, and longer than two of the smallest parts that S3 accepts before the last.
 pub fn large(value: Value) -> Value {
     Value(value.0 + LARGE)
 }
@@ -60,7 +60,7 @@ pub fn serial(value: Value) -> u64 {
 pub fn length(value: Value) -> usize {
     let random = usize::try_from(mix(value.0) >> 32).unwrap_or(0);
     match random % 8 {
-        _ if is_large(value) => usize::try_from(PART_BYTES_MIN).unwrap_or(0) + 1 + random % (80 << 10),
+        _ if is_large(value) => usize::try_from(2 * PART_BYTES_MIN).unwrap_or(0) + 1 + random % (80 << 10),
         _ if value.0 >= 2 * LARGE => {
             usize::try_from(CHUNK_BYTES).unwrap_or(0) + (1 << 20) + 1 + random % (80 << 10)
         }

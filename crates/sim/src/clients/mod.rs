@@ -3,6 +3,7 @@
 pub mod content;
 mod read;
 mod removal;
+pub mod s3;
 mod session;
 mod transfer;
 mod upload;

@@ -1,7 +1,7 @@
 //! Reads an object, and compares its plaintext with what was written.
 
 use super::content::{bytes, is_large, length, value_of};
-use super::session::{Session, WriteOptions};
+use super::session::Session;
 use bytes::{Bytes, BytesMut};
 use esker_checker::{ReadOutcome, Value};
 use esker_index::query::Detail;
@@ -45,7 +45,7 @@ impl From<ReadError> for Unread {
 pub enum Portion {
     /// All of it.
     Whole,
-    /// Mostly all, or else a random range. Of a large object, always a range across the end of its first part.
+    /// Mostly all, or else a random range. Of a large object, always a range across the end of its second part.
     Any,
 }
 
@@ -94,24 +94,6 @@ impl Session {
         Ok(ReadOutcome::Found(value, id))
     }
 
-    /// Copies a key's object from another bucket, as the gateway does: it reads and writes the bytes. Returns the value, unless
-    /// there is none or it is large.
-    pub async fn copy(
-        &self,
-        from: &Session,
-        key: &ObjectKey,
-        options: &WriteOptions,
-    ) -> Result<Option<Value>, S3Error> {
-        let Some(mut object) = from.find(key, None).await? else { return Ok(None) };
-        let (value, range) = (value_of(&object.record), ByteRange::whole(object.record.size));
-        if is_large(value) {
-            return Ok(None);
-        }
-        let data_key = self.objects.object_key(&object, None)?;
-        let reader = self.objects.read(&mut object, data_key.as_ref(), range).await?;
-        self.put_from(key, value, reader, options).await.map(|_| Some(value))
-    }
-
     /// Checks that a snapshot has this value under a key.
     pub async fn check_snapshot(
         &self,
@@ -153,7 +135,7 @@ impl Session {
         let (whole, random) = (ByteRange::whole(length(value) as u64)?, &self.objects.random);
         Some(match portion {
             Portion::Any if is_large(value) => {
-                ByteRange { first: PART_BYTES_MIN - 1 - random.below(80 << 10), ..whole }
+                ByteRange { first: 2 * PART_BYTES_MIN - 1 - random.below(80 << 10), ..whole }
             }
             Portion::Any if random.chance(1, 4) => {
                 let first = random.below(whole.length());

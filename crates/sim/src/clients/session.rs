@@ -1,4 +1,4 @@
-//! A client's calls to [`Objects`], which the gateway makes for the requests of real ones.
+//! Direct calls to [`Objects`], for scenarios and checks that need more than a reply shows.
 
 use super::content::{INLINE_BYTES_MAX, bytes, headers, length, value_of};
 use super::removal;
@@ -9,7 +9,7 @@ use esker_index::outcome::Written;
 use esker_index::query::{KeyFilter, ListVersions, TypedQuery, VersionEntry};
 use esker_index::records::Attachments;
 use esker_objects::Objects;
-use esker_objects::data::{CopyDigests, Pipeline, Source};
+use esker_objects::data::{CopyDigests, Source};
 use esker_objects::delete::Deletion;
 use esker_objects::encryption::NewEncryption;
 use esker_objects::new_bucket::{Beginnings, NewBucket};
@@ -176,21 +176,18 @@ impl Session {
             attachments: &options.attachments(),
             encryption: encryption.as_ref(),
         };
-        self.objects.put(new, &mut self.body(source), identity).await
+        self.objects
+            .put(new, &mut self.objects.pipeline(source, CopyDigests::new(DEFAULT_CHECKSUM)), identity)
+            .await
     }
 
     /// The route and the encryption of a new object: SSE-S3 once the cluster has an active key.
     pub(super) async fn destination(&self) -> Result<(Route, Option<NewEncryption>), S3Error> {
-        // No bucket is ever deleted, so a cached route is as good as a confirmed one.
         let (route, _) = self.objects.route(&self.bucket).await?;
         Ok((
             route,
             self.objects.new_encryption(route, &Encryption::Unsaid, &BucketEncryption::default()).await?,
         ))
-    }
-
-    pub(super) fn body<S: Source>(&self, source: S) -> Pipeline<S, CopyDigests> {
-        self.objects.pipeline(source, CopyDigests::new(DEFAULT_CHECKSUM))
     }
 
     /// Deletes a key, or removes one of its versions. Returns the id of the delete marker or of that version.

@@ -4,12 +4,14 @@
 
 use super::{CLIENT, wait};
 use crate::clients::content::{bytes, long};
+use crate::clients::s3::S3Client;
 use crate::clients::{self, Portion, Session, Unread, WriteOptions, key};
 use crate::world::coding::{UploadEnd, draw_mode};
 use crate::world::gateway::{Gateway, PAUSE, STAGE_AFTER, await_level};
 use crate::world::node::ORPHAN_AGE;
 use bytes::Bytes;
 use esker_checker::ReadOutcome;
+use esker_client::{Method, Request};
 use esker_env::Random as _;
 use esker_index::command::SetErasure;
 use esker_index::query::GetStripes;
@@ -37,7 +39,7 @@ const PROBES_MAX: usize = 8;
 /// A slow body comes in such pieces, and pauses before the last one.
 const PIECE_BYTES: usize = 64 << 10;
 
-pub(super) async fn run(host: &Gateway, session: &Session) {
+pub(super) async fn run(host: &Gateway, session: &Session, s3: &S3Client) {
     let scale = &host.plan.scale;
     let Some(coding) = &scale.features.coding else { return };
     sleep(scale.trouble * coding.start_percent / 100).await;
@@ -55,12 +57,7 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         }
         upload_slowly(host, session, after_faults).await;
     };
-    tokio::join!(
-        settled,
-        copy(host, session),
-        reread(host, session),
-        upload_slowly(host, session, under_faults)
-    );
+    tokio::join!(settled, copy(host, s3), reread(host, session), upload_slowly(host, session, under_faults));
 }
 
 async fn set(host: &Gateway, session: &Session, change: SetErasure) {
@@ -91,14 +88,16 @@ async fn operate(host: &Gateway, session: &Session) {
     set(host, session, SetErasure { mode, paused: Some(false), ..unchanged() }).await;
 }
 
-/// Copies the clients' objects, which are read and coded anew while their own stripes change.
-async fn copy(host: &Gateway, session: &Session) {
-    let source = session.in_bucket(clients::BUCKET);
+/// Copies the clients' objects while their stripes change. Some copies share the data; another checksum has it coded anew.
+async fn copy(host: &Gateway, s3: &S3Client) {
     while wait(host, COPY_MILLIS_MAX).await {
         let key = key(host.random.below(host.plan.scale.keys as u64));
-        let copied = session.copy(&source, &key, &session.options(CLIENT)).await;
+        let request = Request::object(Method::PUT, BUCKET, key.as_str())
+            .header("x-amz-copy-source", &format!("{}/{key}", clients::BUCKET))
+            .header("x-amz-checksum-algorithm", if host.random.chance(1, 4) { "" } else { "CRC32C" });
+        let copied = s3.send(request).await.map(drop);
         host.note(format_args!("{BUCKET}: {key} is copied: {copied:?}"));
-        if matches!(copied, Ok(Some(_))) {
+        if copied.is_ok() {
             host.oracle.saw("object copied");
         }
     }

@@ -17,9 +17,11 @@ pub mod mirror;
 pub mod snapshots;
 pub mod undo;
 
-use crate::clients::Session;
-use crate::world::gateway::{Gateway, Phase};
+use crate::tenants::admin;
+use crate::world::gateway::{Gateway, Phase, Reach};
 use esker_env::Random as _;
+use futures::FutureExt as _;
+use futures::future::join_all;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -27,48 +29,30 @@ use tokio::time::timeout;
 const CLIENT: u32 = u32::MAX - 1;
 
 /// Runs the scenarios that the seed chose, until clients are told to stop and the last job has ended.
-pub async fn run(host: &Gateway, session: &Session) {
-    match host.plan.scale.features.grouping {
-        Some(grouping) => {
-            if host.plan.scale.begins_with_groups() {
-                groups::found(host, session, grouping).await;
-            }
-            tokio::join!(
-                Box::pin(run_features(host, session)),
-                Box::pin(groups::run(host, session, grouping))
-            );
-        }
-        None => Box::pin(run_features(host, session)).await,
+pub async fn run(host: &Gateway, Reach { session, s3, .. }: &Reach) {
+    let features = &host.plan.scale.features;
+    if let Some(grouping) = features.grouping.filter(|_| host.plan.scale.begins_with_groups()) {
+        groups::found(host, session, grouping).await;
     }
+    let scenarios = [
+        Some(emptying::run(host, session).boxed_local()),
+        Some(encryption::run(host, session).boxed_local()),
+        Some(erasure::run(host, session, s3).boxed_local()),
+        Some(expiry::run(host, session).boxed_local()),
+        Some(undo::run(host, session).boxed_local()),
+        features.import.then(|| import::run(host, session).boxed_local()),
+        features.delivery.then(|| delivery::run(host, session).boxed_local()),
+        features.snapshots.then(|| snapshots::run(host, session).boxed_local()),
+        features.mirror.then(|| mirror::run(host, session).boxed_local()),
+        features.grouping.map(|grouping| groups::run(host, session, grouping).boxed_local()),
+        (features.namesakes || features.revocations).then(|| admin::run(s3, session).boxed_local()),
+    ];
+    join_all(scenarios.into_iter().flatten()).await;
     host.enter(Phase::Done);
 }
 
-async fn run_features(host: &Gateway, session: &Session) {
-    let others = async {
-        tokio::join!(
-            emptying::run(host, session),
-            encryption::run(host, session),
-            erasure::run(host, session),
-            expiry::run(host, session),
-            undo::run(host, session)
-        )
-    };
-    // `join!` rotates the order of its branches, so even an idle one would change the runs of all other seeds.
-    if host.plan.scale.features.import {
-        tokio::join!(others, Box::pin(import::run(host, session)));
-    } else if host.plan.scale.features.delivery {
-        tokio::join!(others, Box::pin(delivery::run(host, session)));
-    } else if host.plan.scale.features.snapshots {
-        tokio::join!(others, Box::pin(snapshots::run(host, session)));
-    } else if host.plan.scale.features.mirror {
-        tokio::join!(others, Box::pin(mirror::run(host, session)));
-    } else {
-        others.await;
-    }
-}
-
 /// Waits for a random time. False if clients are told to stop.
-async fn wait(host: &Gateway, millis_max: u64) -> bool {
+pub async fn wait(host: &Gateway, millis_max: u64) -> bool {
     let (time, mut go_on) = (Duration::from_millis(host.random.below(millis_max)), host.go_on.clone());
     timeout(time, go_on.wait_for(|go_on| !go_on)).await.is_err()
 }

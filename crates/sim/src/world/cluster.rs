@@ -12,9 +12,10 @@ use crate::oracle::Oracle;
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::ModelSource;
+use crate::tenants::Tenants;
 use crate::trace::Trace;
 use crate::watch::Watch;
-use esker_env::SeededRandom;
+use esker_env::{Random as _, SeededRandom};
 use esker_index::query::{GetTopology, NodeRecord, Topology};
 use esker_node::settings::Beginning;
 use esker_rpc::AdminRequest;
@@ -85,6 +86,7 @@ impl Cluster {
             members: seen,
             source: ModelSource::new(seed, oracle.clone()),
             feeds: FeedLogs::default(),
+            tenants: Tenants::default(),
             deliveries: Arc::new(Deliveries::new(seed)),
             large_upload: scale.features.large_upload.into(),
         });

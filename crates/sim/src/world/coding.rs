@@ -1,5 +1,6 @@
 //! How a seed uses erasure coding.
 
+use super::deal::{ROUND, card, pick};
 use super::plan::Scale;
 use crate::mutants::Mutant;
 use esker_env::{Random as _, SeededRandom};
@@ -76,31 +77,26 @@ pub enum UploadEnd {
 }
 
 impl Coding {
-    /// Two seeds in five have coding. They meet every other feature, since none of those takes turns of five.
-    pub fn is_in(seed: u64) -> bool {
-        [1, 3].contains(&(seed % 5))
-    }
-
     pub(super) fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Option<Coding> {
         use UploadEnd::{Broken, Committed, Refused, Stalled};
         let percent = |low, high: u64| u32::try_from(low + random.below(high - low)).unwrap_or(0);
-        Coding::is_in(seed).then(|| Coding {
+        (card(seed, "coding") < 6).then(|| Coding {
             start_percent: if random.chance(1, 2) { 0 } else { percent(10, 60) },
             wipe_percent: random.chance(1, 2).then(|| percent(50, 95)),
-            long_uploads: match seed % 30 {
-                1 => Some([Stalled, Committed]),
-                8 => Some([Committed, Refused]),
-                16 => Some([Broken, Stalled]),
-                23 => Some([Refused, Broken]),
+            long_uploads: match (card(seed, "coding"), seed / ROUND % 2) {
+                (0, 0) => Some([Stalled, Committed]),
+                (1, 0) => Some([Committed, Refused]),
+                (0, 1) => Some([Broken, Stalled]),
+                (1, 1) => Some([Refused, Broken]),
                 _ => None,
             },
             drains: random.chance(1, 2),
-            hardship: match (mutant, seed % 11) {
-                (Some(Mutant::NeverScrub), _) | (None, 0 | 3 | 4) => Some(Hardship::Rot),
-                (None, 2 | 9) => Some(Hardship::Silence(Absence::Permanent)),
-                (None, 10) => Some(Hardship::Silence(Absence::Temporary)),
-                (None, 6) => Some(Hardship::Crowding(Domain::Host)),
-                (None, 7) => Some(Hardship::Crowding(Domain::Zone)),
+            hardship: match (mutant, card(seed, "hardship")) {
+                (Some(Mutant::NeverScrub), _) | (None, 0..4) => Some(Hardship::Rot),
+                (None, 4 | 5) => Some(Hardship::Silence(Absence::Permanent)),
+                (None, 6) => Some(Hardship::Silence(Absence::Temporary)),
+                (None, 7 | 8) => Some(Hardship::Crowding(Domain::Host)),
+                (None, 9) => Some(Hardship::Crowding(Domain::Zone)),
                 _ => None,
             },
         })
@@ -125,5 +121,5 @@ pub fn draw_mode(scale: &Scale, random: &SeededRandom) -> ErasureMode {
     let mut modes: Vec<ErasureMode> =
         codes.filter(|code| code.width() <= width_max).map(ErasureMode::Code).collect();
     modes.extend((width_max >= AUTO_MACHINES_MIN && !is_crowded).then_some(ErasureMode::Auto));
-    modes[usize::try_from(random.below(modes.len() as u64)).unwrap_or(0)]
+    pick(random, &modes)
 }

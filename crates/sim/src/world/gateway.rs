@@ -1,15 +1,17 @@
-//! A gateway: a process without replicas and data, whose clients call [`Objects`] as requests over HTTP would.
+//! A gateway: a process without replicas and data, with its clients.
 
 use super::clock::{SimClock, SimTime};
 use super::link::{Others, network};
 use super::plan::{Plan, Versioning};
 use crate::clients::content::INLINE_BYTES_MAX;
+use crate::clients::s3::{S3Client, root_keys};
 use crate::clients::{BUCKET, Session, Work, work};
 use crate::faults::{Ambush, SlowBodies, Stalls};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
 use crate::scenarios::delivery::Webhook;
 use crate::scenarios::{encryption, feed, groups};
+use crate::tenants::visitor;
 use crate::trace::Trace;
 use crate::watch::Witness;
 use esker_cluster::{
@@ -17,13 +19,12 @@ use esker_cluster::{
     TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
 use esker_env::{Load, Random as _, SeededRandom};
+use esker_gateway::{Components, Health, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
 use esker_jobs::{Jobs, UserJobComponents};
 use esker_objects::route::BucketRef;
-use esker_objects::{Components, Objects, Settings};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::{BlobStore, Metadata, Proposer};
-use esker_s3::S3Error;
 use esker_types::{BucketName, FormatLevel, NodeId};
 use futures::future::join_all;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -92,7 +93,7 @@ impl Gateway {
     }
 
     /// Retries until it succeeds. The run fails if that takes too long after the last fault.
-    pub async fn retry<T>(&self, attempt: impl AsyncFn() -> Result<T, S3Error>) -> T {
+    pub async fn retry<T, E: std::fmt::Display>(&self, attempt: impl AsyncFn() -> Result<T, E>) -> T {
         loop {
             match attempt().await {
                 Ok(done) => return done,
@@ -105,7 +106,7 @@ impl Gateway {
 
 /// Runs the gateway until the simulation ends.
 pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
-    let Reach { session, .. } = reach(&gateway)?;
+    let Reach { session, s3, .. } = reach(&gateway)?;
     if gateway.plan.scale.features.has_jobs() {
         Jobs::new(&CancellationToken::new()).start_for_users(job_components(&gateway, &session));
     }
@@ -124,11 +125,14 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
         work(Work {
             client: gateway.number * CLIENTS_MAX + client,
             gateway: gateway.clone(),
+            s3: s3.clone(),
             session: session.clone(),
             random: gateway.random.fork(),
         })
     });
-    let working = async { tokio::join!(join_all(clients), encryption::register(&gateway, &session)) };
+    let working = async {
+        tokio::join!(join_all(clients), visitor::run(&s3, &session), encryption::register(&gateway, &session))
+    };
     if gateway.plan.scale.features.feed && gateway.number == 0 {
         tokio::select! {
             biased;
@@ -142,7 +146,7 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     std::future::pending().await
 }
 
-/// What a gateway's jobs work with. Batch jobs would need its HTTP service.
+/// What a gateway's jobs work with.
 pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents {
     UserJobComponents {
         objects: session.objects.clone(),
@@ -164,7 +168,9 @@ pub async fn await_level(session: &Session, level: FormatLevel) {
 /// A process's way to the cluster.
 #[derive(Clone)]
 pub struct Reach {
-    /// For the operations of clients.
+    /// For requests, as root.
+    pub s3: S3Client,
+    /// For what no reply shows.
     pub session: Session,
     /// The topology.
     pub views: ViewHandle,
@@ -184,7 +190,6 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let clock = metadata.clock();
     let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
     tokio::spawn(keeper.run(CancellationToken::new()));
-    // Even an idle task would change the runs of the other seeds.
     if gateway.plan.scale.features.grouping.is_some() {
         tokio::spawn(follow_groups(views.clone(), metadata.clone()));
     }
@@ -211,17 +216,25 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         metadata = Arc::new(Ambush { metadata, gateway: gateway.clone() });
         storage = Arc::new(SlowBodies { blobs: storage, gateway: gateway.clone() });
     }
-    let settings = Settings {
-        cluster: gateway.plan.cluster(),
-        key_ring: gateway.plan.scale.features.key_percent.map(|_| encryption::key_ring()),
-        inline_bytes_max: INLINE_BYTES_MAX,
-        stage_after: STAGE_AFTER,
-        ..Settings::default()
+    let root = root_keys();
+    let components = Components {
+        metadata,
+        storage,
+        credentials: Arc::new(RootCredentials::new(
+            root.access_key.clone(),
+            SecretKey::new(root.secret_key.as_str()),
+        )),
+        identity_keys: Arc::new(Arc::new(IdentityKey::new(super::machine::IDENTITY_KEY))),
+        audit: None,
+        clock,
+        random,
+        probe: Arc::new(Unprobed),
+        control: None,
+        client_requests: Arc::default(),
     };
-    // It seals the keys of an import's source.
-    let key = Arc::new(IdentityKey::new(super::machine::IDENTITY_KEY));
-    let components = Components { metadata, storage, identity_keys: Arc::new(key), clock, random };
-    let objects = Arc::new(Objects::new(components, settings));
+    let service = esker_gateway::Gateway::new(components, settings(&gateway.plan));
+    let (objects, service) = (service.objects(), service.local_client());
+    let s3 = S3Client { service, clock: objects.clock.clone(), host: gateway.clone(), keys: Some(root) };
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
     let session = Session {
         objects,
@@ -230,7 +243,35 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         has_coding: gateway.plan.scale.features.coding.is_some(),
         has_mirror: gateway.plan.scale.features.mirror,
     };
-    Ok(Reach { session, views, nodes })
+    Ok(Reach { s3, session, views, nodes })
+}
+
+fn settings(plan: &Plan) -> Settings {
+    Settings {
+        cluster: plan.cluster(),
+        key_ring: plan.scale.features.key_percent.map(|_| encryption::key_ring()),
+        inline_bytes_max: INLINE_BYTES_MAX,
+        stage_after: STAGE_AFTER,
+        ..Settings::default()
+    }
+}
+
+/// A simulated gateway has no port for health checks.
+struct Unprobed;
+
+#[async_trait::async_trait]
+impl Probe for Unprobed {
+    async fn ready(&self) -> Health {
+        Health::Ok
+    }
+
+    async fn cluster(&self) -> Health {
+        Health::Ok
+    }
+
+    async fn metrics(&self) -> String {
+        String::new()
+    }
 }
 
 /// Keeps a gateway informed of the nodes that hold each group, as the server does (scale 3).

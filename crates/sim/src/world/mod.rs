@@ -3,6 +3,7 @@
 pub mod clock;
 mod cluster;
 pub mod coding;
+pub mod deal;
 pub mod engine;
 pub mod gateway;
 pub mod grouping;

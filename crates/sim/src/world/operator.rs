@@ -26,7 +26,7 @@ const LIFETIME: Duration = Duration::from_secs(5);
 /// # Errors
 /// Never.
 pub async fn run(mut orders: mpsc::UnboundedReceiver<AdminRequest>, host: Arc<Gateway>) -> turmoil::Result {
-    let (session, operator) = (reach(&host)?.session, Operator::new(host.clone()));
+    let (reach, operator) = (reach(&host)?, Operator::new(host.clone()));
     let obey = async {
         while let Some(request) = orders.recv().await {
             // A replacement is refused until the old node has been silent for a while, and the others have its data.
@@ -35,7 +35,7 @@ pub async fn run(mut orders: mpsc::UnboundedReceiver<AdminRequest>, host: Arc<Ga
             }
         }
     };
-    tokio::join!(obey, scenarios::run(&host, &session));
+    tokio::join!(obey, scenarios::run(&host, &reach));
     Ok(())
 }
 

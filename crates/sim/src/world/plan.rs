@@ -1,6 +1,7 @@
 //! What a simulation is made of, as its seed decides it.
 
 use super::coding::{CROWDED_MACHINES, Coding, Hardship};
+use super::deal::{card, pick};
 use super::grouping::Grouping;
 use crate::clients;
 use crate::mutants::Mutant;
@@ -8,6 +9,7 @@ use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
 use crate::scenarios::{emptying, erasure, expiry, groups, mirror, snapshots, undo};
+use crate::tenants::Tenants;
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
@@ -68,6 +70,10 @@ pub struct Features {
     pub mirror: bool,
     /// Whether the placement groups split, which they do as soon as the upgrade is finished.
     pub splits: bool,
+    /// Whether the tenants' bucket is deleted and created again, by either account.
+    pub namesakes: bool,
+    /// Whether their users, grants and Denies come and go.
+    pub revocations: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
     /// Which further Raft groups there are; none if group 0 has everything.
@@ -75,36 +81,34 @@ pub struct Features {
 }
 
 impl Features {
-    /// They take turns, so that a few seeds in a row have them all.
     fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Features {
-        // Turns of 13 meet every other feature. Mutants have none, since their tests rely on certain seeds.
-        let import = mutant.is_none() && [2, 7, 11].contains(&(seed % 13));
-        // Three seeds in a row meet lifecycle rules, `empty` jobs and undo. Other mutants have none, as for imports.
-        let feed = mutant.is_none_or(|mutant| mutant == Mutant::SkipReaders) && (2..5).contains(&(seed % 9));
+        let card = |deck| card(seed, deck);
+        // The search for a mutant leaves out the costly features that can't show it.
+        let is_sound = mutant.is_none();
+        let has_tenants = mutant.is_none_or(|mutant| !mutant.switches().is_empty());
         Features {
-            key_percent: (seed % 2 == 1).then(|| u32::try_from(random.below(70)).unwrap_or(0)),
-            rotation: seed % 4 == 3,
-            large_upload: seed % 7 == 2,
-            lifecycle: seed % 3 == 2,
-            undo_keys: (seed % 3 == 1).then_some(if seed % 12 == 4 {
-                undo::MANY_KEYS
-            } else {
-                undo::FEW_KEYS
-            }),
-            emptied_versions: seed.is_multiple_of(3).then_some(if seed % 12 == 6 {
-                emptying::MANY_VERSIONS
-            } else {
-                emptying::FEW_VERSIONS
-            }),
-            import,
-            abandons_import: seed % 13 == 7,
-            catches_up_import: seed % 13 == 2,
-            feed,
-            // Seeds with an import are the longest already.
-            delivery: feed && !import && mutant.is_none(),
-            snapshots: !feed && !import && mutant.is_none() && seed % 5 == 3,
-            mirror: !feed && !import && mutant.is_none() && seed % 5 == 1,
-            splits: mutant.is_none() && [3, 5].contains(&(seed % 7)),
+            key_percent: (card("key") < 7).then(|| u32::try_from(random.below(70)).unwrap_or(0)),
+            rotation: card("rotation") < 7,
+            large_upload: is_sound && card("large upload") < 2,
+            lifecycle: card("lifecycle") < 5,
+            undo_keys: match card("undo") {
+                0 => Some(undo::MANY_KEYS),
+                other => (other < 5).then_some(undo::FEW_KEYS),
+            },
+            emptied_versions: match card("emptying") {
+                0 => Some(emptying::MANY_VERSIONS),
+                other => (other < 5).then_some(emptying::FEW_VERSIONS),
+            },
+            import: is_sound && card("import") < 3,
+            abandons_import: card("import") == 0,
+            catches_up_import: card("import") == 1,
+            feed: mutant.is_none_or(|mutant| mutant == Mutant::SkipReaders) && card("feed") < 5,
+            delivery: is_sound && card("feed") < 4,
+            snapshots: is_sound && card("snapshots") < 2,
+            mirror: is_sound && card("mirror") < 2,
+            splits: is_sound && card("splits") < 4,
+            namesakes: has_tenants && card("namesakes") < 7,
+            revocations: has_tenants && card("revocations") < 8,
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
             grouping: None,
@@ -121,6 +125,9 @@ impl Features {
             Mutant::SkipEncryption => features.key_percent.is_some(),
             Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
             Mutant::SkipReaders => features.feed,
+            // A revocation would show only that it skips the second decision, too.
+            Mutant::FollowName => features.namesakes && !features.revocations,
+            Mutant::SkipRecheck | Mutant::LenientViews => features.revocations,
             _ => features.coding.is_some() || !mutant.needs_coding(),
         }
     }
@@ -203,8 +210,7 @@ impl Scale {
         groups: Option<NonZeroU16>,
         random: &SeededRandom,
     ) -> Scale {
-        let pick =
-            |choices: &[u64]| choices[usize::try_from(random.below(choices.len() as u64)).unwrap_or(0)];
+        let pick = |choices: &[u64]| pick(random, choices);
         let count = |choices: &[u64]| usize::try_from(pick(choices)).unwrap_or(1);
         let machines = count(&[1, 3, 3, 3, 3, 4, 5]);
         let mut scale = Scale {
@@ -241,7 +247,7 @@ impl Scale {
             scale.machines_max = scale.machines + count(&[0, 1]);
             scale.upgrade_percent /= 2;
             // Stripes are dropped only when their garbage is reclaimed, which few runs wait for.
-            if mutant.is_none() && seed % 15 == 6 {
+            if mutant.is_none() && card(seed, "coding") == 2 {
                 (scale.ending, scale.versioning) = (Ending::Clean, Versioning::Not);
             }
             // The longer values and the copies take the time that this saves.
@@ -291,6 +297,8 @@ pub struct Plan {
     pub source: ModelSource,
     /// What the readers of change feeds have seen.
     pub feeds: FeedLogs,
+    /// Who may do what, and when.
+    pub tenants: Tenants,
     /// What has reached the targets of notifications.
     pub deliveries: Arc<Deliveries>,
     /// Whether the large upload is still to come.
@@ -316,5 +324,36 @@ impl Plan {
     /// The metadata layer as somebody reaches it who has no replica.
     pub fn remote(&self, network: &Network) -> Arc<RemoteMetadata> {
         Arc::new(RemoteMetadata::new(network.clone(), self.members.clone()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_pair_of_features_meets_within_200_seeds() {
+        let features = |seed| {
+            let it = Scale::draw(seed, None, None, &SeededRandom::new(seed)).features;
+            let jobs =
+                [it.lifecycle, it.undo_keys.is_some(), it.emptied_versions.is_some(), it.import, it.mirror];
+            let data = [
+                it.key_percent.is_some(),
+                it.large_upload,
+                it.splits,
+                it.coding.is_some(),
+                it.grouping.is_some(),
+            ];
+            [jobs, data, [it.feed, it.delivery, it.snapshots, it.namesakes, it.revocations]].concat()
+        };
+        let seeds: Vec<Vec<bool>> = (0..200).map(features).collect();
+        for one in 0..seeds[0].len() {
+            for other in 0..one {
+                assert!(
+                    seeds.iter().any(|has| has[one] && has[other]),
+                    "features {one} and {other} never meet"
+                );
+            }
+        }
     }
 }

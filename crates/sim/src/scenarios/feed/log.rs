@@ -140,24 +140,29 @@ impl FeedLog {
         let (mut unexplained, mut unanswered) = (self.changes.clone(), Vec::new());
         let history = oracle.history();
         for operation in history.operations() {
-            let (sequence, id, object) = match operation.action {
+            let (id, object) = match operation.action {
                 Action::Put { value, outcome: WriteOutcome::Done(id), .. } => {
                     let object = oracle.tag_of(value).map(|tag| (length(value) as u64, tag));
-                    (oracle.sequence_of(value).expect("it was acknowledged"), id, object)
+                    (id, object)
                 }
-                Action::Delete { outcome: WriteOutcome::Done(Some(id)), .. } => {
-                    (id.sequence(), Some(id), None)
-                }
+                Action::Delete { outcome: WriteOutcome::Done(Some(id)), .. } => (Some(id), None),
                 Action::Put { value, outcome: WriteOutcome::Unknown, .. } => {
                     unanswered.push((operation.key.as_str(), length(value) as u64));
                     continue;
                 }
                 _ => continue,
             };
-            // Pages have no gaps, so a write without a change is from a time without an active reader.
-            let Some(change) = unexplained.remove(&sequence) else { continue };
             let written = (operation.key.as_str(), &id.map_or(VersionId::Null, VersionId::Id), &object);
-            if addition(&change).map(|it| (it.key.as_str(), &it.id, &it.object)) != Some(written) {
+            let is_it = |change: &ChangeRecord| {
+                addition(change).map(|it| (it.key.as_str(), &it.id, &it.object)) == Some(written)
+            };
+            // Only a version's id tells a client its sequence.
+            let by_content =
+                || unexplained.iter().find(|(_, change)| is_it(change)).map(|(sequence, _)| *sequence);
+            let sequence = id.map(|id| id.sequence()).or_else(by_content);
+            // Pages have no gaps, so a write without a change is from a time without an active reader.
+            let Some(change) = sequence.and_then(|sequence| unexplained.remove(&sequence)) else { continue };
+            if !is_it(&change) {
                 return Err(format!("{sequence:?} was acknowledged as {written:?}, and is {change:?}"));
             }
         }

@@ -95,7 +95,7 @@ impl Follower<'_> {
         loop {
             let mut feed = self.session.objects.feed(&self.session.bucket).await?;
             if let Some(feed) = &mut feed {
-                feed.readers.retain(|reader| !is_of_target(reader));
+                feed.readers.retain(|reader| reader.name == IDLE || reader.name.starts_with("follower-"));
             }
             let readers = feed.as_ref().map(|feed| feed.readers.clone()).unwrap_or_default();
             let expired = readers.iter().filter(|reader| reader.name != IDLE && has_expired(reader)).count();
@@ -195,6 +195,10 @@ impl Follower<'_> {
     /// # Errors
     /// A request failed.
     pub async fn unclosed(&self) -> Result<Option<String>, S3Error> {
+        if self.bucket == BUCKET && self.session.has_mirror {
+            // The mirror's reader keeps it open.
+            return Ok(None);
+        }
         let feed = self.session.objects.feed(&self.session.bucket).await?;
         let Some(feed) = feed.filter(|feed| feed.is_open) else {
             self.session.oracle.saw("feed closed");
