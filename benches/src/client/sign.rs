@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use esker_env::{Clock, SystemClock};
-use esker_s3::auth::{CredentialScope, Service, SigningKey};
+use esker_s3::auth::{self, Service};
+use esker_s3::request::RequestHead;
 use esker_s3::times::format_amz_date;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH, HOST, HeaderName};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri};
@@ -89,9 +90,9 @@ pub struct Call {
     pub method: Method,
     /// The path, encoded.
     pub path: String,
-    /// The query as it is signed: encoded, sorted, with a `=` for each parameter.
+    /// The query, encoded.
     pub query: String,
-    /// Headers beyond those that signing adds, sorted by name; all are signed.
+    /// Headers beyond those that signing adds; all are signed.
     pub headers: Vec<(&'static str, String)>,
     /// The body.
     pub body: Payload,
@@ -120,7 +121,7 @@ impl Call {
         Call { query: query.into(), ..self }
     }
 
-    /// With one more header, whose name sorts behind those that are there.
+    /// With one more header.
     #[must_use]
     pub fn header(mut self, name: &'static str, value: impl Into<String>) -> Call {
         self.headers.push((name, value.into()));
@@ -133,72 +134,43 @@ impl Call {
 pub struct Signer {
     host: String,
     clock: SystemClock,
-    scope: CredentialScope,
-    key: SigningKey,
+    /// The key that was derived last.
+    key: Option<(Service, auth::Signer)>,
 }
 
 impl Signer {
     /// For a server at this address.
     pub fn new(address: SocketAddr) -> Signer {
-        let clock = SystemClock::new();
-        let scope = scope(&format_amz_date(clock.now().seconds()));
-        let key = SigningKey::derive(SECRET_KEY, &scope);
-        Signer { host: address.to_string(), clock, scope, key }
+        Signer { host: address.to_string(), clock: SystemClock::new(), key: None }
     }
 
     /// The request, signed now.
     pub fn sign(&mut self, call: &Call) -> Request<Full<Bytes>> {
-        let date = format_amz_date(self.clock.now().seconds());
+        let (now, uri) = (self.clock.now(), target(call));
         let is_sqs = call.headers.iter().any(|(name, _)| *name == "x-amz-target");
         let service = if is_sqs { Service::Sqs } else { Service::S3 };
-        if !date.starts_with(&self.scope.date) || service != self.scope.service {
-            self.scope = CredentialScope { service, ..scope(&date) };
-            self.key = SigningKey::derive(SECRET_KEY, &self.scope);
-        }
+        self.key.take_if(|(of, key)| *of != service || !key.is_of(now));
+        let derive = || (service, auth::Signer::of(service, ACCESS_KEY, SECRET_KEY, REGION, now));
+        let (_, key) = self.key.get_or_insert_with(derive);
+        let mut headers = HeaderMap::with_capacity(call.headers.len() + 5);
+        headers
+            .extend(call.headers.iter().map(|(name, value)| (HeaderName::from_static(name), ascii(value))));
+        headers.insert(HOST, ascii(&self.host));
+        headers.insert("x-amz-content-sha256", call.body.sha256.clone());
+        headers.insert("x-amz-date", ascii(&format_amz_date(now.seconds())));
         let hash = call.body.sha256.to_str().unwrap_or_default();
-        let mut signed: Vec<(&str, &str)> =
-            call.headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        signed.extend([("host", self.host.as_str()), ("x-amz-content-sha256", hash), ("x-amz-date", &date)]);
-        signed.sort_unstable();
-        let authorization = self.authorization(call, &date, hash, &signed);
-        let mut headers = HeaderMap::with_capacity(signed.len() + 2);
-        for (name, value) in &call.headers {
-            headers.insert(HeaderName::from_static(name), ascii(value));
-        }
+        let authorization = key.authorization(&RequestHead::new(&call.method, &uri, &headers), now, hash);
+        headers.insert(AUTHORIZATION, ascii(&authorization.expect("queries of measurements are encoded")));
         if call.method == Method::PUT || call.method == Method::POST {
             // Of an empty body hyper would say nothing.
             headers.insert(CONTENT_LENGTH, HeaderValue::from(call.body.len()));
         }
-        headers.insert(HOST, ascii(&self.host));
-        headers.insert("x-amz-content-sha256", call.body.sha256.clone());
-        headers.insert("x-amz-date", ascii(&date));
-        headers.insert(AUTHORIZATION, ascii(&authorization));
         let mut request = Request::new(Full::new(call.body.bytes.clone()));
         *request.method_mut() = call.method.clone();
-        *request.uri_mut() = target(call);
+        *request.uri_mut() = uri;
         *request.headers_mut() = headers;
         request
     }
-
-    fn authorization(&self, call: &Call, date: &str, hash: &str, signed: &[(&str, &str)]) -> String {
-        let names: Vec<&str> = signed.iter().map(|(name, _)| *name).collect();
-        let names = names.join(";");
-        let mut canonical = format!("{}\n{}\n{}\n", call.method, call.path, call.query);
-        for (name, value) in signed {
-            canonical.extend([name, ":", value, "\n"]);
-        }
-        canonical.extend(["\n", &names, "\n", hash]);
-        let scope = &self.scope;
-        let canonical = hex::encode(Sha256::digest(canonical));
-        let signature = self.key.sign(format!("AWS4-HMAC-SHA256\n{date}\n{scope}\n{canonical}").as_bytes());
-        format!(
-            "AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={signature}"
-        )
-    }
-}
-
-fn scope(date: &str) -> CredentialScope {
-    CredentialScope::new(date.chars().take(8).collect::<String>(), REGION)
 }
 
 fn target(call: &Call) -> Uri {
@@ -217,7 +189,6 @@ fn ascii(text: &str) -> HeaderValue {
 mod tests {
     use super::*;
     use esker_s3::auth::SignedRequest;
-    use esker_s3::request::RequestHead;
 
     #[test]
     fn the_product_accepts_what_is_signed_here() {
