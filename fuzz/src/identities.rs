@@ -60,7 +60,7 @@ pub fn root_session(seconds: u32) -> TemporaryKey {
     TemporaryKey::of(&answer_in(&DIRECTORY, &root, &call).expect("root may have one"))
 }
 
-fn answer_in(directory: &Directory, caller: &Caller, call: &Call) -> Result<Answer, ApiError> {
+pub(crate) fn answer_in(directory: &Directory, caller: &Caller, call: &Call) -> Result<Answer, ApiError> {
     let request = Circumstances {
         principal: &caller.principal,
         resource_account: directory.first_account().id,
@@ -75,7 +75,7 @@ fn answer_in(directory: &Directory, caller: &Caller, call: &Call) -> Result<Answ
         referer: None,
     };
     // Different calls get different ids and salts, and the same input the same run.
-    let entropy = Entropy(Sha512::digest(format!("{call:?}")).into());
+    let entropy = Entropy(Sha512::digest(format!("{} {call:?}", directory.version())).into());
     let context = CallContext {
         directory,
         level: FormatLevel::NEWEST,

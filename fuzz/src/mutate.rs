@@ -32,6 +32,10 @@ const TOKENS: [&[u8]; 20] = [
     b"/../",
 ];
 
+/// Values at the edges of what fields take, separated by `|`.
+const VALUES: &str = "| |0|1|-1|+7|255|65536|2147483647|4294967295|9223372036854775807|18446744073709551615|true|*|/|//|\\|?|#|@|:|\
+    ü|İ|\u{a0}|\u{ffff}|\u{1b}|&#9;|&#10;|&#13;|&#1;|&lt;|%0A|%01|%EF%BF%BF|\\u0000|1970-01-01T00:00:00Z|9999-12-31T23:59:59.9999-23:59";
+
 impl Mutator {
     /// Mutations of `seed`.
     pub fn new(seed: u64) -> Mutator {
@@ -50,11 +54,30 @@ impl Mutator {
     /// One input of `corpus`, damaged one to eight times.
     pub fn input(&mut self, corpus: &[Vec<u8>]) -> Vec<u8> {
         let mut input = corpus.get(self.below(corpus.len())).cloned().unwrap_or_default();
-        for _ in 0..=self.below(8) {
-            self.damage(&mut input, corpus);
+        // Random damage nearly always breaks a text's syntax, and so never reaches the checks of its values.
+        if std::str::from_utf8(&input).is_ok() && self.below(2) == 0 {
+            (0..=self.below(2)).for_each(|_| self.change_value(&mut input));
+        } else {
+            (0..=self.below(8)).for_each(|_| self.damage(&mut input, corpus));
         }
         input.truncate(LENGTH_MAX);
         input
+    }
+
+    /// Replaces, extends or repeats a value in XML, JSON, CSV or a form.
+    fn change_value(&mut self, input: &mut Vec<u8>) {
+        let opens = |at: &usize| *at == 0 || b">\"=,|".contains(&input[at - 1]) && input[*at] != b'<';
+        let starts: Vec<usize> = (0..input.len()).filter(opens).collect();
+        let Some(&start) = starts.get(self.below(starts.len())) else { return };
+        let end = start + input[start..].iter().take_while(|byte| !b"<\"&,\n".contains(byte)).count();
+        let value = VALUES.split('|').nth(self.below(VALUES.split('|').count())).unwrap_or_default();
+        let within = start + self.below(end - start + 1);
+        let (range, new) = match self.below(8) {
+            0 => (start..end, input[start..end.min(start + 64)].repeat(1 << self.below(11))),
+            1..4 => (within..within, value.into()),
+            _ => (start..end, value.into()),
+        };
+        drop(input.splice(range, new));
     }
 
     fn damage(&mut self, input: &mut Vec<u8>, corpus: &[Vec<u8>]) {

@@ -55,6 +55,7 @@ pub use reply::{ReadAborted, Reply, ReplyBody};
 pub use request_trace::{ACCESS_LOG, AuditSink};
 pub use service::{LocalClient, SignInError};
 pub use settings::{AccessLog, Acls, Limits, Ports, PrivateIssuer, Settings, SignatureV2, Transitions};
+pub use sqs::input::SqsInput;
 pub use starting::serve_starting;
 pub use telemetry::METRICS;
 pub use throttle::{RequestLimit, RequestLimits};

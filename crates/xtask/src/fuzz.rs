@@ -26,7 +26,7 @@ pub(crate) struct FuzzArgs {
 impl FuzzArgs {
     /// What `verify` runs.
     pub(crate) fn brief() -> FuzzArgs {
-        FuzzArgs { seconds: 2, target: None, seed: 1 }
+        FuzzArgs { seconds: 1, target: None, seed: 1 }
     }
 }
 

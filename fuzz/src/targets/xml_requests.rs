@@ -50,8 +50,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
 /// Reads `data` as each kind of document.
 pub fn run(data: &[u8]) {
     let _ = create_bucket_configuration(data, "eu-west-1");
-    let _ = notification_configuration(data);
-    // Rules are stored as this text.
+    // Rules are stored as these texts.
+    if let Ok(rules) = notification_configuration(data) {
+        assert_eq!(notification_configuration(rules.to_xml().as_bytes()), Ok(rules));
+    }
     if let Ok(rules) = replication_configuration(data) {
         assert_eq!(replication_configuration(rules.to_xml().as_bytes()), Ok(rules));
     }

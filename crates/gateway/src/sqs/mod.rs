@@ -6,6 +6,7 @@ mod address;
 mod attributes;
 mod call;
 mod error;
+pub(crate) mod input;
 mod messages;
 mod queues;
 
