@@ -8,31 +8,27 @@ use crate::store::{load, records_under};
 use esker_types::BucketId;
 
 /// A bucket's deliveries, in the order of their targets.
-pub(crate) fn of_bucket<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn of_bucket(
+    rows: &dyn ReadRows,
     bucket: BucketId,
 ) -> Result<Vec<(String, DeliveryRecord)>, RowsError> {
     records_under(rows, &RowKind::Delivery.of_bucket(bucket), |row| Some(keys::split_delivery(row)?.1))
 }
 
 /// A delivery's rules; empty if there is no such delivery.
-pub(crate) fn rules<R: ReadRows + ?Sized>(
-    rows: &R,
-    bucket: BucketId,
-    target: &str,
-) -> Result<DeliveryRules, RowsError> {
+pub(crate) fn rules(rows: &dyn ReadRows, bucket: BucketId, target: &str) -> Result<DeliveryRules, RowsError> {
     Ok(load(rows, &keys::delivery_rules(bucket, target))?.unwrap_or_default())
 }
 
 /// The record of a bucket that has deliveries. It may be sealed.
-pub(crate) fn bucket<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<BucketRecord, RowsError> {
+pub(crate) fn bucket(rows: &dyn ReadRows, bucket: BucketId) -> Result<BucketRecord, RowsError> {
     let row = keys::bucket(bucket);
     load(rows, &row)?.ok_or_else(|| RowsError::corrupt(&row, "the bucket of a delivery is missing"))
 }
 
 /// The feed and a delivery's position in it; none if the delivery has missed changes.
-pub(crate) fn position<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn position(
+    rows: &dyn ReadRows,
     id: BucketId,
     bucket: &BucketRecord,
     target: &str,

@@ -25,8 +25,8 @@ pub struct ErasePlan {
 
 impl ErasePlan {
     /// Reads the key's kept versions at most twice, however many pins there are.
-    pub(crate) fn make<R: ReadRows + ?Sized>(
-        rows: &R,
+    pub(crate) fn make(
+        rows: &dyn ReadRows,
         (id, bucket): (BucketId, &BucketRecord),
         key: &[u8],
     ) -> Result<ErasePlan, RowsError> {
@@ -43,8 +43,8 @@ impl ErasePlan {
     }
 }
 
-fn shown<R: ReadRows + ?Sized>(
-    rows: &R,
+fn shown(
+    rows: &dyn ReadRows,
     id: BucketId,
     key: &[u8],
 ) -> Result<Vec<(Sequence, Option<Sequence>)>, RowsError> {
@@ -73,8 +73,8 @@ fn shown<R: ReadRows + ?Sized>(
 }
 
 /// Visits a key's kept versions from `newest` down, while `visit` returns true.
-fn scan_kept<R: ReadRows + ?Sized>(
-    rows: &R,
+fn scan_kept(
+    rows: &dyn ReadRows,
     (id, key): (BucketId, &[u8]),
     newest: Sequence,
     mut visit: impl FnMut(Sequence, &KeptRecord) -> bool,

@@ -29,8 +29,8 @@ pub(crate) struct Feed {
 
 impl Feed {
     /// None if the bucket never had a feed.
-    pub(crate) fn load<R: ReadRows + ?Sized>(
-        rows: &R,
+    pub(crate) fn load(
+        rows: &dyn ReadRows,
         id: BucketId,
         bucket: &BucketRecord,
     ) -> Result<Option<Feed>, RowsError> {
@@ -42,17 +42,13 @@ impl Feed {
         Ok(Some(Feed { bucket: id, record, is_open: bucket.feed == FeedPhase::Open, last: bucket.sequence }))
     }
 
-    fn change<R: ReadRows + ?Sized>(&self, rows: &R, sequence: Sequence) -> Result<ChangeRecord, RowsError> {
+    fn change(&self, rows: &dyn ReadRows, sequence: Sequence) -> Result<ChangeRecord, RowsError> {
         let row = keys::change(self.bucket, sequence);
         load(rows, &row)?.ok_or_else(|| RowsError::corrupt(&row, "the change is missing"))
     }
 
     /// The position at a sequence from the open feed's start to its end.
-    pub(crate) fn position<R: ReadRows + ?Sized>(
-        &self,
-        rows: &R,
-        sequence: Sequence,
-    ) -> Result<Position, RowsError> {
+    pub(crate) fn position(&self, rows: &dyn ReadRows, sequence: Sequence) -> Result<Position, RowsError> {
         if sequence == self.record.start.sequence {
             return Ok(self.record.start);
         }
@@ -60,14 +56,14 @@ impl Feed {
     }
 
     /// The position after the last change that it recorded.
-    pub(crate) fn end<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Position, RowsError> {
+    pub(crate) fn end(&self, rows: &dyn ReadRows) -> Result<Position, RowsError> {
         if self.is_open { self.position(rows, self.last) } else { Ok(self.record.start) }
     }
 
     /// Whether all changes after this position can be read.
-    pub(crate) fn check<R: ReadRows + ?Sized>(
+    pub(crate) fn check(
         &self,
-        rows: &R,
+        rows: &dyn ReadRows,
         position: Position,
     ) -> Result<Result<(), PositionError>, RowsError> {
         Ok(if position.sequence > self.last {
@@ -82,9 +78,9 @@ impl Feed {
     }
 
     /// The date of the change after this sequence, if the feed has it.
-    pub(crate) fn date_after<R: ReadRows + ?Sized>(
+    pub(crate) fn date_after(
         &self,
-        rows: &R,
+        rows: &dyn ReadRows,
         sequence: Sequence,
     ) -> Result<Option<Timestamp>, RowsError> {
         let has_next = self.is_open && (self.record.start.sequence..self.last).contains(&sequence);
@@ -93,16 +89,16 @@ impl Feed {
 }
 
 /// A bucket's readers, in the order of their names.
-pub(crate) fn readers<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn readers(
+    rows: &dyn ReadRows,
     bucket: BucketId,
 ) -> Result<Vec<(String, ReaderRecord)>, RowsError> {
     records_under(rows, &RowKind::Reader.of_bucket(bucket), keys::split_reader)
 }
 
 /// Visits the changes after a sequence, in order, until `visit` returns false. It also gets each row's length.
-pub(crate) fn scan<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn scan(
+    rows: &dyn ReadRows,
     feed: &Feed,
     after: Sequence,
     mut visit: impl FnMut(Sequence, ChangeRecord, usize) -> bool,

@@ -34,7 +34,7 @@ impl Fnv {
 }
 
 /// The hash of all rows of a group: equal on all replicas that applied the same commands.
-pub fn state_hash<R: ReadRows + ?Sized>(rows: &R) -> Result<u64, RowsError> {
+pub fn state_hash(rows: &dyn ReadRows) -> Result<u64, RowsError> {
     let mut hash = Fnv::new();
     rows.scan(&[], &[0xff], &mut |row, value| {
         hash.update(row);

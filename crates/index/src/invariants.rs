@@ -94,7 +94,7 @@ struct State {
 }
 
 impl State {
-    fn read<R: ReadRows + ?Sized>(rows: &R) -> Result<State, RowsError> {
+    fn read(rows: &dyn ReadRows) -> Result<State, RowsError> {
         let mut state = State {
             group: load(rows, &keys::group())?.unwrap_or_default(),
             buckets: BTreeMap::new(),
@@ -255,11 +255,7 @@ fn versions_are_totally_ordered(
 }
 
 /// The null row names the one null version of its key.
-fn at_most_one_null_version<R: ReadRows + ?Sized>(
-    state: &State,
-    rows: &R,
-    bucket: BucketId,
-) -> Result<(), String> {
+fn at_most_one_null_version(state: &State, rows: &dyn ReadRows, bucket: BucketId) -> Result<(), String> {
     for (key, versions) in state.versions.get(&bucket).into_iter().flatten() {
         let nulls: Vec<Sequence> =
             versions.iter().filter(|(_, v)| v.id == VersionId::Null).map(|(s, _)| *s).collect();
@@ -272,9 +268,9 @@ fn at_most_one_null_version<R: ReadRows + ?Sized>(
 }
 
 /// The live-key index is what the version rows say.
-fn live_index_agrees<R: ReadRows + ?Sized>(
+fn live_index_agrees(
     state: &State,
-    rows: &R,
+    rows: &dyn ReadRows,
     bucket: BucketId,
     record: &BucketRecord,
 ) -> Result<(), String> {
@@ -340,9 +336,9 @@ fn acls_are_noted(state: &State) -> Result<(), String> {
 
 /// Versions point to no missing manifest except the lost ones, and to each of those; a manifest's count is the number of versions that use it; one that no
 /// version uses is garbage, and garbage is used by none.
-fn manifests_are_counted<R: ReadRows + ?Sized>(
+fn manifests_are_counted(
     state: &State,
-    rows: &R,
+    rows: &dyn ReadRows,
     lost: &BTreeSet<ManifestId>,
 ) -> Result<(), String> {
     let mut used: BTreeMap<ManifestId, u64> = BTreeMap::new();
@@ -370,9 +366,9 @@ fn manifests_are_counted<R: ReadRows + ?Sized>(
 }
 
 /// Held data is exactly what manifests, parts and garbage entries name, and each is named once.
-fn data_is_held_exactly_once<R: ReadRows + ?Sized>(
+fn data_is_held_exactly_once(
     state: &State,
-    rows: &R,
+    rows: &dyn ReadRows,
     lost_manifests: &BTreeSet<ManifestId>,
 ) -> Result<(), String> {
     let garbage_manifests: BTreeSet<ManifestId> = state

@@ -10,51 +10,51 @@ use crate::store::{load, records_under};
 use esker_types::{BucketId, Sequence, Timestamp};
 
 /// The default if the bucket never was a mirror.
-pub(crate) fn record<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<MirrorRecord, RowsError> {
+pub(crate) fn record(rows: &dyn ReadRows, bucket: BucketId) -> Result<MirrorRecord, RowsError> {
     Ok(load(rows, &keys::mirror(bucket))?.unwrap_or_default())
 }
 
 /// All mirror rows of the group.
-pub(crate) fn all<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(BucketId, MirrorRecord)>, RowsError> {
+pub(crate) fn all(rows: &dyn ReadRows) -> Result<Vec<(BucketId, MirrorRecord)>, RowsError> {
     records_under(rows, RowKind::Mirror.tag(), |row| RowKind::Mirror.bucket_of(row))
 }
 
 /// None unless the bucket is a mirror.
-pub(crate) fn link<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn link(
+    rows: &dyn ReadRows,
     (id, bucket): (BucketId, &BucketRecord),
 ) -> Result<Option<MirrorLink>, RowsError> {
     if bucket.mirror.role == Role::Primary { Ok(None) } else { Ok(record(rows, id)?.link) }
 }
 
 /// None unless the bucket keeps removed versions for a period.
-pub(crate) fn keeping<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn keeping(
+    rows: &dyn ReadRows,
     (id, bucket): (BucketId, &BucketRecord),
 ) -> Result<Option<Keeping>, RowsError> {
     if bucket.mirror.keeps_removed { Ok(record(rows, id)?.keeping) } else { Ok(None) }
 }
 
 /// The time before which no later change of the bucket can be dated (changes 20).
-pub(crate) fn horizon<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn horizon(
+    rows: &dyn ReadRows,
     (id, bucket): (BucketId, &BucketRecord),
 ) -> Result<Timestamp, RowsError> {
     match link(rows, (id, bucket))? {
         Some(link) => Ok(link.horizon.max(bucket.last_modified)),
-        None => Ok(load::<GroupRecord, _>(rows, &keys::group())?.unwrap_or_default().time),
+        None => Ok(load::<GroupRecord>(rows, &keys::group())?.unwrap_or_default().time),
     }
 }
 
 /// The position of the slowest mirror that reads the bucket and has not expired.
-fn slowest_reader<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<Option<Sequence>, RowsError> {
+fn slowest_reader(rows: &dyn ReadRows, bucket: BucketId) -> Result<Option<Sequence>, RowsError> {
     let all = readers(rows, bucket)?.into_iter().map(|(_, reader)| reader);
     let mirrors = all.filter(|reader| reader.mirrored_at.is_some() && reader.state == ReaderState::Active);
     Ok(mirrors.map(|reader| reader.position.sequence).min())
 }
 
 /// What [`MirrorSummary::keeps_removed`](crate::records::MirrorSummary::keeps_removed) should be.
-pub(crate) fn must_keep_removed<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<bool, RowsError> {
+pub(crate) fn must_keep_removed(rows: &dyn ReadRows, bucket: BucketId) -> Result<bool, RowsError> {
     Ok(record(rows, bucket)?.keeping.is_some() || slowest_reader(rows, bucket)?.is_some())
 }
 
@@ -66,8 +66,8 @@ pub(crate) struct Hold {
 }
 
 impl Hold {
-    pub(crate) fn of<R: ReadRows + ?Sized>(
-        rows: &R,
+    pub(crate) fn of(
+        rows: &dyn ReadRows,
         (id, bucket): (BucketId, &BucketRecord),
     ) -> Result<Hold, RowsError> {
         if !bucket.mirror.keeps_removed || bucket.phase == BucketPhase::Sealed {

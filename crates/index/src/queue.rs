@@ -8,8 +8,8 @@ use esker_types::Timestamp;
 use std::ops::{ControlFlow, RangeInclusive};
 
 /// The places of up to `most` messages that become visible within these times, in that order.
-pub(crate) fn by_visibility<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn by_visibility(
+    rows: &dyn ReadRows,
     queue: &QueueRecord,
     times: RangeInclusive<Timestamp>,
     most: usize,
@@ -26,11 +26,7 @@ pub(crate) fn by_visibility<R: ReadRows + ?Sized>(
 }
 
 /// The numbers of up to `most` messages, oldest first.
-pub(crate) fn by_age<R: ReadRows + ?Sized>(
-    rows: &R,
-    queue: &QueueRecord,
-    most: usize,
-) -> Result<Vec<u64>, RowsError> {
+pub(crate) fn by_age(rows: &dyn ReadRows, queue: &QueueRecord, most: usize) -> Result<Vec<u64>, RowsError> {
     let (mut found, end) = (Vec::new(), keys::prefix_end(&keys::of_queue(RowKind::Message, queue.id)));
     rows.scan(&keys::message(queue.id, queue.oldest.1), &end, &mut |row, _| {
         let number = keys::split_message(row).map(|(_, number)| number);
@@ -41,18 +37,14 @@ pub(crate) fn by_age<R: ReadRows + ?Sized>(
 }
 
 /// A message that must exist.
-pub(crate) fn message<R: ReadRows + ?Sized>(
-    rows: &R,
-    queue: u64,
-    number: u64,
-) -> Result<MessageRecord, RowsError> {
+pub(crate) fn message(rows: &dyn ReadRows, queue: u64, number: u64) -> Result<MessageRecord, RowsError> {
     let row = keys::message(queue, number);
     load(rows, &row)?.ok_or_else(|| RowsError::corrupt(&row, "the message is missing"))
 }
 
 /// The message that a receipt names, if it belongs to this queue, was received, and still exists.
-pub(crate) fn received<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn received(
+    rows: &dyn ReadRows,
     queue: &QueueRecord,
     receipt: Receipt,
 ) -> Result<Option<MessageRecord>, RowsError> {

@@ -22,29 +22,29 @@ const FORK_START_MILLIS: u64 = 2 * 60 * 1000;
 const FORK_IDLE_MILLIS: u64 = 24 * 3600 * 1000;
 
 /// A bucket's snapshots by name.
-pub(crate) fn all<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn all(
+    rows: &dyn ReadRows,
     bucket: BucketId,
 ) -> Result<Vec<(SnapshotName, SnapshotRecord)>, RowsError> {
     records_under(rows, &RowKind::Snapshot.of_bucket(bucket), keys::split_snapshot)
 }
 
 /// A bucket's schedules by name.
-pub(crate) fn schedules<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn schedules(
+    rows: &dyn ReadRows,
     bucket: BucketId,
 ) -> Result<Vec<(SnapshotName, ScheduleRecord)>, RowsError> {
     records_under(rows, &RowKind::Schedule.of_bucket(bucket), keys::split_snapshot)
 }
 
 /// All forks of the group.
-pub(crate) fn forks<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(BucketId, ForkRecord)>, RowsError> {
+pub(crate) fn forks(rows: &dyn ReadRows) -> Result<Vec<(BucketId, ForkRecord)>, RowsError> {
     records_under(rows, RowKind::Fork.tag(), |row| RowKind::Fork.bucket_of(row))
 }
 
 /// Up to `most` pinned sequences from this one on, ascending. A sequence appears once for each of its pins.
-pub(crate) fn pins_from<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn pins_from(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     from: Sequence,
     most: usize,
@@ -55,8 +55,8 @@ pub(crate) fn pins_from<R: ReadRows + ?Sized>(
 }
 
 /// Deletes the row of a pin, and has all that it may have shown examined again. The caller saves the bucket.
-pub(crate) fn unpin<R: Rows + ?Sized>(
-    rows: &mut R,
+pub(crate) fn unpin(
+    rows: &mut dyn Rows,
     (bucket, summary): (BucketId, &mut SnapshotSummary),
     at: Sequence,
     row: Vec<u8>,
@@ -73,8 +73,8 @@ pub(crate) fn unpin<R: Rows + ?Sized>(
 }
 
 /// Whether a snapshot or a filling fork pins this sequence, or it lies in the period for which a mirror keeps everything.
-pub(crate) fn is_pinned<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn is_pinned(
+    rows: &dyn ReadRows,
     (bucket, record): (BucketId, &BucketRecord),
     at: Sequence,
 ) -> Result<bool, RowsError> {
@@ -84,8 +84,8 @@ pub(crate) fn is_pinned<R: ReadRows + ?Sized>(
 }
 
 /// Whether every version that was current at this sequence is still stored, and will stay so once it is pinned (snapshots 3).
-pub(crate) fn is_whole<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn is_whole(
+    rows: &dyn ReadRows,
     (bucket, record): (BucketId, &BucketRecord),
     at: Sequence,
 ) -> Result<bool, RowsError> {
@@ -116,8 +116,8 @@ pub(crate) struct Queued {
 }
 
 /// Up to `most` of the kept versions that were removed after this sequence, in the order of their removals.
-pub(crate) fn queued_after<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn queued_after(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     after: Sequence,
     most: usize,
@@ -142,9 +142,9 @@ type Lifetime = (Sequence, Option<Sequence>);
 
 impl Showing {
     /// The first pinned sequence from `from` on at which a kept version is its key's current one (snapshots 9).
-    pub(crate) fn first<R: ReadRows + ?Sized>(
+    pub(crate) fn first(
         &mut self,
-        rows: &R,
+        rows: &dyn ReadRows,
         bucket: BucketId,
         Queued { key, made, kept }: &Queued,
         from: Sequence,
@@ -166,9 +166,9 @@ impl Showing {
     }
 
     /// Whether any pin shows a kept version.
-    pub(crate) fn any<R: ReadRows + ?Sized>(
+    pub(crate) fn any(
         &mut self,
-        rows: &R,
+        rows: &dyn ReadRows,
         bucket: BucketId,
         queued: &Queued,
     ) -> Result<bool, RowsError> {
@@ -185,14 +185,14 @@ fn lifetime((made, version): (Sequence, Version)) -> Lifetime {
 }
 
 /// The sequences that unfinished undo jobs return to. Their snapshots can't be dropped (snapshots 10).
-pub(crate) fn undo_goals<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<Vec<Moment>, RowsError> {
+pub(crate) fn undo_goals(rows: &dyn ReadRows, bucket: BucketId) -> Result<Vec<Moment>, RowsError> {
     let unfinished = undo_jobs(rows, bucket)?.into_iter().filter(|job| !job.state.has_ended());
     Ok(unfinished.map(|job| job.spec.goal.moment()).collect())
 }
 
 /// The snapshots that have expired or that their schedules no longer count, and that nothing holds (snapshots 4, 6).
-pub(crate) fn expired<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn expired(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     now: Timestamp,
 ) -> Result<Vec<(SnapshotName, SnapshotRecord)>, RowsError> {
@@ -216,8 +216,8 @@ pub(crate) fn expired<R: ReadRows + ?Sized>(
 }
 
 /// Whether a bucket is a fork that has expired or will never be complete (snapshots 13, 14).
-pub(crate) fn is_fork_over<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn is_fork_over(
+    rows: &dyn ReadRows,
     (bucket, record): (BucketId, &BucketRecord),
     now: Timestamp,
 ) -> Result<bool, RowsError> {

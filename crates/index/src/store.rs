@@ -12,7 +12,7 @@ use bytes::Bytes;
 use esker_types::{BlobId, BucketId, FormatLevel, ManifestId, ObjectKey, Sequence, VersionId, VersionUuid};
 use std::ops::ControlFlow;
 
-pub(crate) fn load<T: Record, R: ReadRows + ?Sized>(rows: &R, key: &[u8]) -> Result<Option<T>, RowsError> {
+pub(crate) fn load<T: Record>(rows: &dyn ReadRows, key: &[u8]) -> Result<Option<T>, RowsError> {
     rows.get(key)?
         .map(|value| T::decode(value).map_err(|e| RowsError::corrupt(key, e.to_string())))
         .transpose()
@@ -24,23 +24,23 @@ pub(crate) fn number(row: &[u8], value: &[u8]) -> Result<u64, RowsError> {
     Ok(u64::from_be_bytes(bytes))
 }
 
-pub(crate) fn load_number<R: ReadRows + ?Sized>(rows: &R, row: &[u8]) -> Result<Option<u64>, RowsError> {
+pub(crate) fn load_number(rows: &dyn ReadRows, row: &[u8]) -> Result<Option<u64>, RowsError> {
     rows.get(row)?.map(|value| number(row, &value)).transpose()
 }
 
 /// The format level of the group that has these rows.
-pub fn level<R: ReadRows + ?Sized>(rows: &R) -> Result<FormatLevel, RowsError> {
+pub fn level(rows: &dyn ReadRows) -> Result<FormatLevel, RowsError> {
     let group: Option<GroupRecord> = load(rows, &keys::group())?;
     Ok(group.unwrap_or_default().level)
 }
 
-pub(crate) fn group_clock<R: ReadRows + ?Sized>(rows: &R) -> Result<GroupClock, RowsError> {
-    Ok(load::<GroupRecord, _>(rows, &keys::group())?.unwrap_or_default().clock())
+pub(crate) fn group_clock(rows: &dyn ReadRows) -> Result<GroupClock, RowsError> {
+    Ok(load::<GroupRecord>(rows, &keys::group())?.unwrap_or_default().clock())
 }
 
 /// Up to `most` rows under a prefix, in order.
-pub(crate) fn rows_under<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn rows_under(
+    rows: &dyn ReadRows,
     prefix: &[u8],
     most: usize,
 ) -> Result<Vec<(Vec<u8>, Bytes)>, RowsError> {
@@ -48,8 +48,8 @@ pub(crate) fn rows_under<R: ReadRows + ?Sized>(
 }
 
 /// Up to `most` rows under a prefix from `start` on, in order.
-pub(crate) fn rows_from<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn rows_from(
+    rows: &dyn ReadRows,
     prefix: &[u8],
     start: &[u8],
     most: usize,
@@ -65,8 +65,8 @@ pub(crate) fn rows_from<R: ReadRows + ?Sized>(
 }
 
 /// Records under a prefix, in order; `split` takes their keys apart.
-pub(crate) fn records_under<T: Record, K, R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn records_under<T: Record, K>(
+    rows: &dyn ReadRows,
     prefix: &[u8],
     split: impl Fn(&[u8]) -> Option<K>,
 ) -> Result<Vec<(K, T)>, RowsError> {
@@ -81,35 +81,32 @@ pub(crate) fn records_under<T: Record, K, R: ReadRows + ?Sized>(
 }
 
 /// The keys of the ring that envelopes need, in order of their names, and how many need each.
-pub(crate) fn envelope_counts<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(String, u64)>, RowsError> {
+pub(crate) fn envelope_counts(rows: &dyn ReadRows) -> Result<Vec<(String, u64)>, RowsError> {
     let counts =
         records_under(rows, &keys::envelope_count(""), |row| String::from_utf8(row.get(1..)?.to_vec()).ok())?;
     Ok(counts.into_iter().map(|(name, EnvelopeCount(count))| (name, count)).collect())
 }
 
 /// The incarnation, if clients can see it: it is open or filling.
-pub(crate) fn open_bucket<R: ReadRows + ?Sized>(
-    rows: &R,
-    bucket: BucketId,
-) -> Result<Option<BucketRecord>, RowsError> {
+pub(crate) fn open_bucket(rows: &dyn ReadRows, bucket: BucketId) -> Result<Option<BucketRecord>, RowsError> {
     let record: Option<BucketRecord> = load(rows, &keys::bucket(bucket))?;
     Ok(record.filter(|record| record.phase != BucketPhase::Sealed))
 }
 
 /// How a bucket keeps its history.
-pub(crate) fn history<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<HistoryRecord, RowsError> {
+pub(crate) fn history(rows: &dyn ReadRows, bucket: BucketId) -> Result<HistoryRecord, RowsError> {
     Ok(load(rows, &keys::history(bucket))?.unwrap_or_default())
 }
 
 /// A bucket's undo jobs, oldest first.
-pub(crate) fn undo_jobs<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<Vec<UndoJob>, RowsError> {
+pub(crate) fn undo_jobs(rows: &dyn ReadRows, bucket: BucketId) -> Result<Vec<UndoJob>, RowsError> {
     let jobs = records_under(rows, &keys::undo_jobs(bucket), |_| Some(()))?;
     Ok(jobs.into_iter().map(|((), job)| job).collect())
 }
 
 /// The manifest that a version names; none if its loss was accepted.
-pub(crate) fn manifest_of<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn manifest_of(
+    rows: &dyn ReadRows,
     manifest: ManifestId,
 ) -> Result<Option<ManifestRecord>, RowsError> {
     let row = keys::manifest(manifest);
@@ -121,13 +118,13 @@ pub(crate) fn manifest_of<R: ReadRows + ?Sized>(
 }
 
 /// The settings for erasure coding.
-pub(crate) fn erasure<R: ReadRows + ?Sized>(rows: &R) -> Result<ErasureRecord, RowsError> {
+pub(crate) fn erasure(rows: &dyn ReadRows) -> Result<ErasureRecord, RowsError> {
     Ok(load(rows, &keys::erasure())?.unwrap_or_default())
 }
 
 /// Up to `most` stripes of one upload or part, from this blob on.
-pub(crate) fn stripes_from<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn stripes_from(
+    rows: &dyn ReadRows,
     first: BlobId,
     most: usize,
 ) -> Result<Vec<(BlobId, StripeRecord)>, RowsError> {
@@ -148,11 +145,7 @@ pub(crate) fn stripes_from<R: ReadRows + ?Sized>(
 pub(crate) type Placed = (Sequence, VersionRecord);
 
 /// The newest version of a key: object or marker.
-pub(crate) fn newest<R: ReadRows + ?Sized>(
-    rows: &R,
-    bucket: BucketId,
-    key: &[u8],
-) -> Result<Option<Placed>, RowsError> {
+pub(crate) fn newest(rows: &dyn ReadRows, bucket: BucketId, key: &[u8]) -> Result<Option<Placed>, RowsError> {
     let start = keys::key_versions(bucket, key);
     let mut first = None;
     rows.scan(&start, &keys::prefix_end(&start), &mut |row, value| {
@@ -167,8 +160,8 @@ pub(crate) fn newest<R: ReadRows + ?Sized>(
 }
 
 /// The sequence of a key's null version.
-pub(crate) fn null_sequence<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn null_sequence(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
 ) -> Result<Option<Sequence>, RowsError> {
@@ -176,8 +169,8 @@ pub(crate) fn null_sequence<R: ReadRows + ?Sized>(
 }
 
 /// The sequence in the row of an id: `null`, or an imported one. Buckets that were never imported read no row for other ids.
-pub(crate) fn indexed_sequence<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn indexed_sequence(
+    rows: &dyn ReadRows,
     (bucket, record): (BucketId, &BucketRecord),
     key: &[u8],
     id: &VersionId,
@@ -192,8 +185,8 @@ pub(crate) fn indexed_sequence<R: ReadRows + ?Sized>(
 }
 
 /// The place in a key's order that an id stands for, whether or not its version is still there. None if that is unknown.
-pub(crate) fn locate<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn locate(
+    rows: &dyn ReadRows,
     (bucket, record): (BucketId, &BucketRecord),
     key: &[u8],
     id: &VersionId,
@@ -214,8 +207,8 @@ pub(crate) fn locate<R: ReadRows + ?Sized>(
 }
 
 /// The tags of a version of this key.
-pub(crate) fn tags_of<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn tags_of(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &ObjectKey,
     sequence: Sequence,
@@ -238,8 +231,8 @@ pub(crate) struct Stored {
 }
 
 /// The version that this sequence made, if it is still stored.
-pub(crate) fn stored<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn stored(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &ObjectKey,
     sequence: Sequence,
@@ -269,8 +262,8 @@ pub(crate) fn version_in(row: &[u8], value: Bytes) -> Result<VersionRecord, Rows
 }
 
 /// The access control list of a version that belongs to another account than its bucket.
-pub(crate) fn foreign_acl_of<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn foreign_acl_of(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &ObjectKey,
     sequence: Sequence,
@@ -280,8 +273,8 @@ pub(crate) fn foreign_acl_of<R: ReadRows + ?Sized>(
 }
 
 /// The access control list of a version of this key.
-pub(crate) fn acl_of<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn acl_of(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &ObjectKey,
     sequence: Sequence,
@@ -296,8 +289,8 @@ pub(crate) fn acl_of<R: ReadRows + ?Sized>(
 }
 
 /// Which version a request names, or the current one, and in which state it is. None if there is none.
-pub(crate) fn state_of<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn state_of(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &ObjectKey,
     named: Option<&VersionId>,
@@ -316,8 +309,8 @@ pub(crate) fn state_of<R: ReadRows + ?Sized>(
 }
 
 /// The version of a key that has this id.
-pub(crate) fn version<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn version(
+    rows: &dyn ReadRows,
     bucket: (BucketId, &BucketRecord),
     key: &[u8],
     id: &VersionId,
@@ -329,8 +322,8 @@ pub(crate) fn version<R: ReadRows + ?Sized>(
 }
 
 /// The version with this id, if the id carries its sequence.
-pub(crate) fn carried<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn carried(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     id: &VersionId,
@@ -340,8 +333,8 @@ pub(crate) fn carried<R: ReadRows + ?Sized>(
 }
 
 /// The version with this id, if a row has its sequence.
-fn indexed<R: ReadRows + ?Sized>(
-    rows: &R,
+fn indexed(
+    rows: &dyn ReadRows,
     bucket: (BucketId, &BucketRecord),
     key: &[u8],
     id: &VersionId,
@@ -350,8 +343,8 @@ fn indexed<R: ReadRows + ?Sized>(
     version_at(rows, bucket.0, key, id, sequence)
 }
 
-fn version_at<R: ReadRows + ?Sized>(
-    rows: &R,
+fn version_at(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     id: &VersionId,
@@ -362,8 +355,8 @@ fn version_at<R: ReadRows + ?Sized>(
 }
 
 /// The further groups, in order of their ids.
-pub(crate) fn group_entries<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn group_entries(
+    rows: &dyn ReadRows,
 ) -> Result<Vec<(esker_types::GroupId, crate::records::GroupEntry)>, RowsError> {
     records_under(rows, keys::RowKind::GroupEntry.tag(), keys::split_group_entry)
 }

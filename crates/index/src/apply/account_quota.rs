@@ -10,7 +10,7 @@ use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use esker_types::{FormatLevel, GroupId};
 
-pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutAccountQuota) -> Applied {
+pub(crate) fn put(context: &mut Context<'_>, command: &PutAccountQuota) -> Applied {
     if accounts::is_removed(context, &command.owner)? {
         refuse!(Refusal::AccountRemoved);
     }
@@ -18,7 +18,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutA
     done()
 }
 
-pub(crate) fn share<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ShareQuotas) -> Applied {
+pub(crate) fn share(context: &mut Context<'_>, command: &ShareQuotas) -> Applied {
     if command.accounts.len() > ShareQuotas::ACCOUNTS_MAX {
         refuse!(Refusal::Malformed);
     }
@@ -33,11 +33,7 @@ pub(crate) fn share<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Sh
     done()
 }
 
-fn set<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    owner: &str,
-    quota: Option<u64>,
-) -> Result<(), RowsError> {
+fn set(context: &mut Context<'_>, owner: &str, quota: Option<u64>) -> Result<(), RowsError> {
     let (row, elsewhere) = (keys::account_usage(owner), keys::bytes_elsewhere(owner));
     if quota.is_some() {
         let usage = of_account(context.rows, owner)?;
@@ -52,17 +48,14 @@ fn set<R: Rows + ?Sized>(
 }
 
 /// The account's usage in all groups, as far as this one knows, if it has a quota.
-pub(super) fn total<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    owner: &str,
-) -> Result<Option<AccountUsage>, RowsError> {
+pub(super) fn total(context: &Context<'_>, owner: &str) -> Result<Option<AccountUsage>, RowsError> {
     let Some(own) = find(context, owner)? else { return Ok(None) };
     let BytesElsewhere(more) = load(context.rows, &keys::bytes_elsewhere(owner))?.unwrap_or_default();
     Ok(Some(AccountUsage { bytes: own.bytes.saturating_add(more), ..own }))
 }
 
 /// The account's usage in this group, if it has a quota.
-fn find<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<Option<AccountUsage>, RowsError> {
+fn find(context: &Context<'_>, owner: &str) -> Result<Option<AccountUsage>, RowsError> {
     if context.group.level < FormatLevel::Four {
         return Ok(None);
     }
@@ -70,11 +63,7 @@ fn find<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<Optio
 }
 
 /// Adds to the account's bytes, modulo 2^64 like every change of usage.
-pub(super) fn add<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    owner: &str,
-    bytes: u64,
-) -> Result<(), RowsError> {
+pub(super) fn add(context: &mut Context<'_>, owner: &str, bytes: u64) -> Result<(), RowsError> {
     if bytes != 0
         && let Some(usage) = find(context, owner)?
     {

@@ -17,7 +17,7 @@ pub(super) fn removed_by(changes: &[(String, Option<Bytes>)], level: FormatLevel
 }
 
 /// Whether the account has a bucket, even a half-created one, a target, or an unfinished batch job. Other jobs end with their bucket.
-pub(super) fn is_in_use<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<bool, RowsError> {
+pub(super) fn is_in_use(context: &Context<'_>, owner: &str) -> Result<bool, RowsError> {
     if let Ok(account) = owner.parse()
         && !ListBatchJobs::unfinished(account, 1).answer(context.rows)?.is_empty()
     {
@@ -27,7 +27,7 @@ pub(super) fn is_in_use<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str)
     Ok(has_target || owns_bucket(context.rows, owner)?)
 }
 
-pub(super) fn is_removed<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<bool, RowsError> {
+pub(super) fn is_removed(context: &Context<'_>, owner: &str) -> Result<bool, RowsError> {
     let mark = keys::identity(&format!("{REMOVED_ACCOUNT}{owner}"));
     Ok(context.group.level >= FormatLevel::Five && context.rows.get(&mark)?.is_some())
 }

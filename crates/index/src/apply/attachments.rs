@@ -37,8 +37,8 @@ pub(super) struct Found {
 }
 
 /// The version that is named, or the current one. Markers keep nothing that could be changed.
-pub(super) fn find<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+pub(super) fn find(
+    context: &Context<'_>,
     target: &Target,
     named: Option<&VersionId>,
 ) -> Result<Result<Found, Refusal>, RowsError> {
@@ -58,8 +58,8 @@ pub(super) fn find<R: Rows + ?Sized>(
 }
 
 /// Saves a version that was changed, and answers with its id.
-pub(super) fn save<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn save(
+    context: &mut Context<'_>,
     target: &Target,
     mut found: Found,
     attribute: Attribute<'_>,
@@ -73,7 +73,7 @@ pub(super) fn save<R: Rows + ?Sized>(
     Ok(Ok(Done::VersionChanged { version: is_shown.then_some(record.id) }))
 }
 
-pub(crate) fn put_tags<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutTags) -> Applied {
+pub(crate) fn put_tags(context: &mut Context<'_>, command: &PutTags) -> Applied {
     let PutTags { target, version, tags } = command;
     if !are_tags(tags) {
         refuse!(Refusal::Malformed);
@@ -83,7 +83,7 @@ pub(crate) fn put_tags<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     save(context, target, found, Attribute::Tags(tags.as_ref()))
 }
 
-pub(crate) fn put_acl<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutAcl) -> Applied {
+pub(crate) fn put_acl(context: &mut Context<'_>, command: &PutAcl) -> Applied {
     let PutAcl { target, version, acl } = command;
     if !is_acl(acl.as_ref()) {
         refuse!(Refusal::Malformed);

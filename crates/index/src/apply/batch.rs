@@ -21,12 +21,12 @@ const REMOVED_PER_STEP: usize = 500;
 /// How many windows are checked for their age when one is added.
 const WINDOWS_CHECKED: usize = 16;
 
-pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateBatchJob) -> Applied {
+pub(crate) fn create(context: &mut Context<'_>, command: &CreateBatchJob) -> Applied {
     let CreateBatchJob { id, operation, description, priority, definition } = command.clone();
     if accounts::is_removed(context, &format!("{:012}", id.account))? {
         refuse!(Refusal::AccountRemoved);
     }
-    match load::<BatchDefinition, _>(context.rows, &keys::batch_definition(id))? {
+    match load::<BatchDefinition>(context.rows, &keys::batch_definition(id))? {
         Some(first) if first.document == definition.document => return done(),
         Some(_) => refuse!(Refusal::BatchTokenReused),
         None => {}
@@ -53,17 +53,17 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
 }
 
 /// Applies a task's command, and settles the task if it succeeds.
-pub(crate) fn task<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(crate) fn task(
+    context: &mut Context<'_>,
     id: BatchId,
     task: u64,
-    command: impl FnOnce(&mut Context<'_, R>) -> Applied,
+    command: impl FnOnce(&mut Context<'_>) -> Applied,
 ) -> Applied {
     if context.group_id != GroupId::DIRECTORY {
         return task_in_window(context, id, task, command);
     }
     let row = keys::batch_job(id);
-    let Some(before) = load::<BatchJob, _>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
+    let Some(before) = load::<BatchJob>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
     let mut job = before.clone();
     or_refuse!(settle(&mut job, task));
     let outcome = command(context)?;
@@ -74,14 +74,14 @@ pub(crate) fn task<R: Rows + ?Sized>(
 }
 
 /// The same in a further group, which does not have the job (scale 8).
-fn task_in_window<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn task_in_window(
+    context: &mut Context<'_>,
     id: BatchId,
     task: u64,
-    command: impl FnOnce(&mut Context<'_, R>) -> Applied,
+    command: impl FnOnce(&mut Context<'_>) -> Applied,
 ) -> Applied {
     let (row, now) = (keys::batch_window(id), context.time());
-    let before = load::<BatchWindow, _>(context.rows, &row)?.filter(|window| window.is_valid(now));
+    let before = load::<BatchWindow>(context.rows, &row)?.filter(|window| window.is_valid(now));
     if before.is_some_and(|window| window.has(task)) {
         refuse!(Refusal::BatchTaskSettled);
     }
@@ -96,7 +96,7 @@ fn task_in_window<R: Rows + ?Sized>(
 }
 
 /// Removes the old windows among those that follow a new one. Job ids are random, so each gets its turn.
-fn forget_windows<R: Rows + ?Sized>(context: &mut Context<'_, R>, new: &[u8]) -> Result<(), RowsError> {
+fn forget_windows(context: &mut Context<'_>, new: &[u8]) -> Result<(), RowsError> {
     let (now, end) = (context.time(), keys::prefix_end(RowKind::BatchWindow.tag()));
     let (mut old, mut seen) = (Vec::new(), 0);
     context.rows.scan(new, &end, &mut |row, value| {
@@ -110,9 +110,9 @@ fn forget_windows<R: Rows + ?Sized>(context: &mut Context<'_, R>, new: &[u8]) ->
     Ok(())
 }
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeBatchJob) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeBatchJob) -> Applied {
     let (id, row) = (command.id, keys::batch_job(command.id));
-    let Some(before) = load::<BatchJob, _>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
+    let Some(before) = load::<BatchJob>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
     let mut job = or_refuse!(changed(before.clone(), &command.change, context.time()));
     match &command.change {
         BatchChange::Tags(tags) => {
@@ -225,7 +225,7 @@ fn failure(code: &str, message: &str) -> BatchFailure {
 }
 
 /// Writes a job, and moves it in the queue if need be.
-fn save<R: Rows + ?Sized>(context: &mut Context<'_, R>, before: &BatchJob, mut job: BatchJob) {
+fn save(context: &mut Context<'_>, before: &BatchJob, mut job: BatchJob) {
     if job.status != before.status {
         job.since = context.time();
     }

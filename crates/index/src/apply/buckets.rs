@@ -26,7 +26,7 @@ fn check_initial(settings: &InitialSettings, origin: Option<&Origin>) -> Result<
     if is_bounded && bytes <= CommandBody::SETTING_BYTES_MAX { Ok(()) } else { Err(Refusal::Malformed) }
 }
 
-pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateBucket) -> Applied {
+pub(crate) fn create(context: &mut Context<'_>, command: &CreateBucket) -> Applied {
     let CreateBucket { name, owner, group, lock, settings, origin } = command;
     or_refuse!(locks::check(*lock));
     or_refuse!(check_initial(settings, origin.as_ref()));
@@ -34,7 +34,7 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
         refuse!(Refusal::AccountRemoved);
     }
     let row = keys::directory(name.as_str());
-    if let Some(entry) = load::<DirectoryEntry, _>(context.rows, &row)? {
+    if let Some(entry) = load::<DirectoryEntry>(context.rows, &row)? {
         if entry.owner == *owner {
             refuse!(Refusal::BucketAlreadyOwnedByYou { bucket: entry.id, group: entry.group });
         }
@@ -56,11 +56,11 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     Ok(Ok(Done::BucketCreating { bucket: id, group: *group }))
 }
 
-pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &OpenBucket) -> Applied {
+pub(crate) fn open(context: &mut Context<'_>, command: &OpenBucket) -> Applied {
     let OpenBucket { bucket, name, owner, lock, settings, origin } = command;
     or_refuse!(locks::check(*lock));
     or_refuse!(check_initial(settings, origin.as_ref()));
-    if load::<BucketRecord, _>(context.rows, &keys::bucket(*bucket))?.is_none() {
+    if load::<BucketRecord>(context.rows, &keys::bucket(*bucket))?.is_none() {
         // If the directory is in this group, it decides: two creators of one name may each try to open the incarnation.
         let entry: Option<DirectoryEntry> = load(context.rows, &keys::directory(name.as_str()))?;
         let origin = entry.filter(|entry| entry.id == *bucket).map_or(origin.clone(), |entry| entry.origin);
@@ -94,10 +94,10 @@ pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ope
     done()
 }
 
-pub(crate) fn activate<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ActivateBucket) -> Applied {
+pub(crate) fn activate(context: &mut Context<'_>, command: &ActivateBucket) -> Applied {
     let ActivateBucket { name, bucket } = command;
     let row = keys::directory(name.as_str());
-    match load::<DirectoryEntry, _>(context.rows, &row)? {
+    match load::<DirectoryEntry>(context.rows, &row)? {
         Some(mut entry) if entry.id == *bucket => {
             entry.state = DirectoryState::Active;
             entry.settings.clear();
@@ -108,7 +108,7 @@ pub(crate) fn activate<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     }
 }
 
-pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: BucketId) -> Applied {
+pub(crate) fn seal(context: &mut Context<'_>, bucket: BucketId) -> Applied {
     let Some(record) = context.bucket_for_upkeep(bucket)? else { refuse!(Refusal::NoSuchBucket) };
     if context.phase == BucketPhase::Filling && record.phase != BucketPhase::Filling {
         refuse!(Refusal::BucketNotFilling);
@@ -130,8 +130,8 @@ pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Bucke
 }
 
 /// Deletes a bucket with whatever it still has: unfinished uploads, kept versions, and a fork's versions.
-pub(super) fn seal_unchecked<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn seal_unchecked(
+    context: &mut Context<'_>,
     bucket: BucketId,
     mut record: BucketRecord,
 ) -> Result<(), RowsError> {
@@ -141,10 +141,10 @@ pub(super) fn seal_unchecked<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &RemoveBucket) -> Applied {
+pub(crate) fn remove(context: &mut Context<'_>, command: &RemoveBucket) -> Applied {
     let RemoveBucket { name, bucket } = command;
     let row = keys::directory(name.as_str());
-    if load::<DirectoryEntry, _>(context.rows, &row)?.is_some_and(|entry| entry.id == *bucket) {
+    if load::<DirectoryEntry>(context.rows, &row)?.is_some_and(|entry| entry.id == *bucket) {
         context.rows.delete(row);
     }
     done()
@@ -153,8 +153,8 @@ pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
 /// How many rows of a kind one step of a purge removes.
 const PURGED_PER_STEP: usize = 200;
 
-pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: BucketId) -> Applied {
-    let last = match load::<BucketRecord, _>(context.rows, &keys::bucket(bucket))? {
+pub(crate) fn purge(context: &mut Context<'_>, bucket: BucketId) -> Applied {
+    let last = match load::<BucketRecord>(context.rows, &keys::bucket(bucket))? {
         None => return Ok(Ok(Done::Step(Step::Finished))),
         Some(record) if record.phase != BucketPhase::Sealed => refuse!(Refusal::Malformed),
         Some(mut record) if record.versions > 0 => {
@@ -194,10 +194,7 @@ pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Buck
     Ok(Ok(Done::Step(Step::Finished)))
 }
 
-pub(crate) fn put_versioning<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PutVersioning,
-) -> Applied {
+pub(crate) fn put_versioning(context: &mut Context<'_>, command: &PutVersioning) -> Applied {
     let PutVersioning { bucket, state, mfa_delete } = *command;
     if state == VersioningState::Unversioned {
         refuse!(Refusal::Malformed);
@@ -234,10 +231,7 @@ pub(crate) fn put_versioning<R: Rows + ?Sized>(
     done()
 }
 
-pub(crate) fn put_setting<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PutBucketSetting,
-) -> Applied {
+pub(crate) fn put_setting(context: &mut Context<'_>, command: &PutBucketSetting) -> Applied {
     let PutBucketSetting { bucket, kind, value, known } = command;
     if value.as_ref().is_some_and(|value| value.len() > CommandBody::SETTING_BYTES_MAX) {
         refuse!(Refusal::Malformed);

@@ -11,12 +11,7 @@ use esker_types::{BucketId, Timestamp};
 
 /// Makes a change that has passed all checks. Callers of `Added` and `Removed` still have counters to update, and save the
 /// bucket themselves, once for all versions of a key.
-pub(super) fn commit<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    id: BucketId,
-    bucket: &mut BucketRecord,
-    change: Change<'_>,
-) {
+pub(super) fn commit(context: &mut Context<'_>, id: BucketId, bucket: &mut BucketRecord, change: Change<'_>) {
     let row = |of: fn(BucketId, &[u8], _) -> Vec<u8>, version: Version<'_>| {
         of(id, version.key.as_bytes(), version.sequence)
     };
@@ -69,8 +64,8 @@ pub(super) fn commit<R: Rows + ?Sized>(
     (context.observer)(id, change);
 }
 
-fn configure<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn configure(
+    context: &mut Context<'_>,
     id: BucketId,
     bucket: &mut BucketRecord,
     configuration: Configuration<'_>,
@@ -92,7 +87,7 @@ fn configure<R: Rows + ?Sized>(
     context.save_bucket(id, bucket);
 }
 
-fn replace<R: Rows + ?Sized>(context: &mut Context<'_, R>, row: Vec<u8>, record: Option<&impl Record>) {
+fn replace(context: &mut Context<'_>, row: Vec<u8>, record: Option<&impl Record>) {
     match record {
         Some(record) => context.save(row, record),
         None => context.rows.delete(row),

@@ -8,7 +8,7 @@ use crate::records::ReportSource;
 use crate::rows::{Overlay, ReadRows, Rows, RowsError};
 use esker_types::{GroupId, Timestamp};
 
-pub(crate) fn adjust<R: Rows + ?Sized>(context: &mut Context<'_, R>, adjustment: AdjustTime) -> Applied {
+pub(crate) fn adjust(context: &mut Context<'_>, adjustment: AdjustTime) -> Applied {
     let before = context.group.clock();
     context.group.set_clock(before.adjusted(adjustment, context.group_id));
     let now = context.time();

@@ -20,7 +20,7 @@ const UPLOADS_PER_STEP: usize = 10;
 /// What a step found under each top-level prefix.
 type Found = BTreeMap<Vec<u8>, Usage>;
 
-pub(crate) fn count<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CountUsage) -> Applied {
+pub(crate) fn count(context: &mut Context<'_>, command: &CountUsage) -> Applied {
     let id = command.bucket;
     let Some(mut bucket) = context.bucket_for_upkeep(id)? else { refuse!(Refusal::NoSuchBucket) };
     let Some(from) = bucket.usage.counted_below.take() else { return Ok(Ok(Done::Step(Step::Finished))) };
@@ -41,8 +41,8 @@ pub(crate) fn count<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Co
 
 /// Up to `most` rows under a prefix, and where the next step begins if there may be more.
 #[allow(clippy::type_complexity)]
-fn rows_from<R: ReadRows + ?Sized>(
-    rows: &R,
+fn rows_from(
+    rows: &dyn ReadRows,
     prefix: &[u8],
     from: &[u8],
     most: usize,
@@ -52,8 +52,8 @@ fn rows_from<R: ReadRows + ?Sized>(
     Ok((found, next))
 }
 
-fn count_uploads<R: ReadRows + ?Sized>(
-    rows: &R,
+fn count_uploads(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     from: &[u8],
     found: &mut Found,
@@ -70,8 +70,8 @@ fn count_uploads<R: ReadRows + ?Sized>(
     Ok(next)
 }
 
-fn count_versions<R: ReadRows + ?Sized>(
-    rows: &R,
+fn count_versions(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     from: &[u8],
     found: &mut Found,

@@ -18,23 +18,19 @@ use esker_types::{DataId, FormatLevel, ManifestId};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-pub(super) fn save_manifest<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    id: ManifestId,
-    record: &ManifestRecord,
-) {
+pub(super) fn save_manifest(context: &mut Context<'_>, id: ManifestId, record: &ManifestRecord) {
     context.save(keys::manifest(id), record);
 }
 
 /// How many versions use the manifest.
-pub(crate) fn references<R: ReadRows + ?Sized>(rows: &R, manifest: ManifestId) -> Result<u64, RowsError> {
+pub(crate) fn references(rows: &dyn ReadRows, manifest: ManifestId) -> Result<u64, RowsError> {
     let row = keys::references(manifest);
     let Some(value) = rows.get(&row)? else { return Ok(1) };
     let bytes = <[u8; 8]>::try_from(value.as_ref()).map_err(|_| RowsError::corrupt(&row, "not a count"))?;
     Ok(u64::from_be_bytes(bytes))
 }
 
-fn set_references<R: Rows + ?Sized>(rows: &mut R, manifest: ManifestId, count: u64) {
+fn set_references(rows: &mut dyn Rows, manifest: ManifestId, count: u64) {
     let row = keys::references(manifest);
     if count > 1 {
         rows.put(row, count.to_be_bytes().to_vec());
@@ -44,29 +40,20 @@ fn set_references<R: Rows + ?Sized>(rows: &mut R, manifest: ManifestId, count: u
 }
 
 /// One more version uses the manifest.
-pub(super) fn retain<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    manifest: ManifestId,
-) -> Result<(), RowsError> {
+pub(super) fn retain(context: &mut Context<'_>, manifest: ManifestId) -> Result<(), RowsError> {
     let count = references(context.rows, manifest)?;
     set_references(context.rows, manifest, count + 1);
     Ok(())
 }
 
 /// Gives up all that a version holds: its envelope's key, and its manifest.
-pub(super) fn release_version<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    version: &VersionRecord,
-) -> Result<(), RowsError> {
+pub(super) fn release_version(context: &mut Context<'_>, version: &VersionRecord) -> Result<(), RowsError> {
     encryption::uncount(context, version.envelope())?;
     version.object().and_then(|object| object.manifest).map_or(Ok(()), |manifest| release(context, manifest))
 }
 
 /// One version less uses the manifest; without any, its data is garbage.
-pub(super) fn release<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    manifest: ManifestId,
-) -> Result<(), RowsError> {
+pub(super) fn release(context: &mut Context<'_>, manifest: ManifestId) -> Result<(), RowsError> {
     let count = references(context.rows, manifest)?;
     if count > 1 {
         set_references(context.rows, manifest, count - 1);
@@ -99,7 +86,7 @@ pub(crate) fn bytes_of(data: impl Iterator<Item = (DataId, u64)>) -> u64 {
     data.filter(|(id, _)| !id.is_shard()).map(|(_, length)| length).fold(0, u64::wrapping_add)
 }
 
-fn add_entry<R: Rows + ?Sized>(context: &mut Context<'_, R>, item: GarbageItem, bytes: u64) {
+fn add_entry(context: &mut Context<'_>, item: GarbageItem, bytes: u64) {
     let record = GarbageRecord { since: context.time(), reclaimed: 0, item };
     context.save(keys::garbage(context.group.next_garbage), &record);
     context.group.next_garbage += 1;
@@ -107,14 +94,14 @@ fn add_entry<R: Rows + ?Sized>(context: &mut Context<'_, R>, item: GarbageItem, 
 }
 
 /// Lists held data that no manifest took as garbage.
-pub(super) fn add_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[(DataId, u64)]) {
+pub(super) fn add_garbage(context: &mut Context<'_>, data: &[(DataId, u64)]) {
     for chunk in data.chunks(CommandBody::DATA_IDS_MAX) {
         let bytes = bytes_of(chunk.iter().copied());
         add_entry(context, GarbageItem::Data(chunk.to_vec()), bytes);
     }
 }
 
-pub(crate) fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[(DataId, u64)]) -> Applied {
+pub(crate) fn discard(context: &mut Context<'_>, data: &[(DataId, u64)]) -> Applied {
     if data.len() > CommandBody::DATA_IDS_MAX {
         refuse!(Refusal::Malformed);
     }
@@ -123,15 +110,12 @@ pub(crate) fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[(D
 }
 
 /// Whether the id names another group. That one may hold the data, or else takes it for an orphan (scale 24).
-pub(super) fn is_foreign<R: Rows + ?Sized>(context: &Context<'_, R>, data: DataId) -> bool {
+pub(super) fn is_foreign(context: &Context<'_>, data: DataId) -> bool {
     context.group.level >= FormatLevel::Five && data.group() != context.group_id
 }
 
 /// Lists the data that has no row, or is staged, as garbage.
-pub(super) fn give_up<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    data: &[(DataId, u64)],
-) -> Result<(), RowsError> {
+pub(super) fn give_up(context: &mut Context<'_>, data: &[(DataId, u64)]) -> Result<(), RowsError> {
     let (mut given_up, mut staged) = (Vec::new(), 0);
     for &(id, length) in data {
         let row = keys::data(id);
@@ -153,14 +137,14 @@ pub(super) fn give_up<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(crate) fn condemn<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[DataId]) -> Applied {
+pub(crate) fn condemn(context: &mut Context<'_>, data: &[DataId]) -> Applied {
     if data.len() > CommandBody::DATA_IDS_MAX {
         refuse!(Refusal::Malformed);
     }
     let mut held = Vec::new();
     for (position, id) in (0u32..).zip(data) {
         let row = keys::data(*id);
-        match load::<DataRecord, _>(context.rows, &row)? {
+        match load::<DataRecord>(context.rows, &row)? {
             Some(DataRecord::Held | DataRecord::Staged { .. } | DataRecord::Shard(_)) => held.push(position),
             Some(DataRecord::Condemned(_)) => {}
             None => {
@@ -173,8 +157,8 @@ pub(crate) fn condemn<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[Da
 }
 
 /// The data ids of a garbage entry, with their lengths.
-pub(crate) fn entry_data<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn entry_data(
+    rows: &dyn ReadRows,
     entry: &GarbageRecord,
 ) -> Result<Vec<(DataId, u64)>, RowsError> {
     match &entry.item {
@@ -192,12 +176,12 @@ pub(crate) fn entry_data<R: ReadRows + ?Sized>(
 }
 
 /// Reclaims the steps in order, as far as one command may. A refusal comes before any change.
-pub(crate) fn reclaim<R: Rows + ?Sized>(context: &mut Context<'_, R>, steps: &[ReclaimStep]) -> Applied {
+pub(crate) fn reclaim(context: &mut Context<'_>, steps: &[ReclaimStep]) -> Applied {
     if steps.len() > CommandBody::RECLAIM_STEPS_MAX {
         refuse!(Refusal::Malformed);
     }
     for step in steps {
-        let entry = load::<GarbageRecord, _>(context.rows, &keys::garbage(step.entry))?;
+        let entry = load::<GarbageRecord>(context.rows, &keys::garbage(step.entry))?;
         // Once the data's row is gone, only its deadline keeps a late copy of the command that named it from committing
         // it.
         let kept = |entry: GarbageRecord| {
@@ -220,23 +204,17 @@ pub(crate) fn reclaim<R: Rows + ?Sized>(context: &mut Context<'_, R>, steps: &[R
 }
 
 /// All data ids that [`reclaim`] can reach with these steps, except shards, which have no stripes of their own.
-pub(super) fn next_to_reclaim<R: ReadRows + ?Sized>(
-    rows: &R,
-    steps: &[ReclaimStep],
-) -> Result<Vec<DataId>, RowsError> {
+pub(super) fn next_to_reclaim(rows: &dyn ReadRows, steps: &[ReclaimStep]) -> Result<Vec<DataId>, RowsError> {
     Ok(due_in(rows, steps)?.into_iter().map(|(id, _)| id).filter(|id| !id.is_shard()).collect())
 }
 
 /// All data that [`reclaim`] can reach with these steps, with its lengths.
-pub(super) fn due_in<R: ReadRows + ?Sized>(
-    rows: &R,
-    steps: &[ReclaimStep],
-) -> Result<Vec<(DataId, u64)>, RowsError> {
+pub(super) fn due_in(rows: &dyn ReadRows, steps: &[ReclaimStep]) -> Result<Vec<(DataId, u64)>, RowsError> {
     let (mut ids, mut entries) = (Vec::new(), BTreeSet::new());
     for step in steps {
         let left = CommandBody::DATA_IDS_MAX - ids.len();
         if left > 0
-            && let Some(entry) = load::<GarbageRecord, _>(rows, &keys::garbage(step.entry))?
+            && let Some(entry) = load::<GarbageRecord>(rows, &keys::garbage(step.entry))?
             && entry.reclaimed == step.reclaimed
             && entries.insert(step.entry)
         {
@@ -248,13 +226,9 @@ pub(super) fn due_in<R: ReadRows + ?Sized>(
 }
 
 /// Reclaims a step of one entry, of no more than `left` data ids.
-fn reclaim_step<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    step: ReclaimStep,
-    left: &mut usize,
-) -> Result<Step, RowsError> {
+fn reclaim_step(context: &mut Context<'_>, step: ReclaimStep, left: &mut usize) -> Result<Step, RowsError> {
     let (number, row) = (step.entry, keys::garbage(step.entry));
-    let Some(mut entry) = load::<GarbageRecord, _>(context.rows, &row)? else {
+    let Some(mut entry) = load::<GarbageRecord>(context.rows, &row)? else {
         return Ok(Step::Finished);
     };
     if entry.reclaimed != step.reclaimed {
@@ -287,7 +261,7 @@ fn reclaim_step<R: Rows + ?Sized>(
 }
 
 /// The number of the first garbage entry from `number` on, or of the next one to be added.
-fn next_entry<R: Rows + ?Sized>(context: &Context<'_, R>, number: u64) -> Result<u64, RowsError> {
+fn next_entry(context: &Context<'_>, number: u64) -> Result<u64, RowsError> {
     let mut next = context.group.next_garbage;
     let (start, end) = (keys::garbage(number), keys::garbage(next));
     context.rows.scan(&start, &end, &mut |row, _| {

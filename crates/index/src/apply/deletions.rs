@@ -8,7 +8,7 @@ use crate::records::RepairRecord;
 use crate::rows::Rows;
 use std::collections::BTreeSet;
 
-pub(crate) fn defer<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &DeferDeletions) -> Applied {
+pub(crate) fn defer(context: &mut Context<'_>, command: &DeferDeletions) -> Applied {
     let DeferDeletions { steps, node, data } = command;
     if steps.len() > CommandBody::RECLAIM_STEPS_MAX || data.len() > CommandBody::DATA_IDS_MAX {
         refuse!(Refusal::Malformed);
@@ -22,7 +22,7 @@ pub(crate) fn defer<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &De
     done()
 }
 
-pub(crate) fn forget<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ForgetDeletions) -> Applied {
+pub(crate) fn forget(context: &mut Context<'_>, command: &ForgetDeletions) -> Applied {
     if command.data.len() > CommandBody::DATA_IDS_MAX {
         refuse!(Refusal::Malformed);
     }

@@ -23,10 +23,7 @@ pub(super) struct Delivery<'a> {
     pub(super) record: DeliveryRecord,
 }
 
-pub(crate) fn configure<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PutNotifications,
-) -> Applied {
+pub(crate) fn configure(context: &mut Context<'_>, command: &PutNotifications) -> Applied {
     let PutNotifications { bucket: id, ref configuration, ref targets, sends_test } = *command;
     let fits = |value: &Bytes| value.len() <= PutNotifications::BYTES_MAX;
     if targets.len() > PutNotifications::TARGETS_MAX
@@ -81,7 +78,7 @@ pub(crate) fn configure<R: Rows + ?Sized>(
     done()
 }
 
-pub(super) fn fresh<R: Rows + ?Sized>(context: &Context<'_, R>) -> DeliveryRecord {
+pub(super) fn fresh(context: &Context<'_>) -> DeliveryRecord {
     DeliveryRecord {
         // Random, so that the claimant of an earlier delivery to the same target is refused.
         revision: feed::mark(context),
@@ -97,7 +94,7 @@ pub(super) fn fresh<R: Rows + ?Sized>(context: &Context<'_, R>) -> DeliveryRecor
 }
 
 /// Whether the group can have further deliveries to these targets.
-pub(super) fn has_room<R: Rows + ?Sized>(context: &Context<'_, R>, new: &[&str]) -> Result<bool, RowsError> {
+pub(super) fn has_room(context: &Context<'_>, new: &[&str]) -> Result<bool, RowsError> {
     let rows = rows_under(context.rows, RowKind::Delivery.tag(), usize::MAX)?;
     let mut all: Vec<String> =
         rows.iter().filter_map(|(row, _)| Some(keys::split_delivery(row)?.1)).collect();
@@ -114,8 +111,8 @@ fn account_of(delivery: &str) -> Option<&str> {
 }
 
 /// Ends the deliveries of a sealed bucket. Returns whether any still needs the bucket's rows (changes 2).
-pub(super) fn outlive<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn outlive(
+    context: &mut Context<'_>,
     bucket: BucketId,
     last: Sequence,
 ) -> Result<bool, RowsError> {
@@ -131,7 +128,7 @@ pub(super) fn outlive<R: Rows + ?Sized>(
     Ok(!rows_under(context.rows, &RowKind::Delivery.of_bucket(bucket), 1)?.is_empty())
 }
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeDelivery) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeDelivery) -> Applied {
     let ChangeDelivery { bucket: id, ref target, ref change } = *command;
     let Some(record) = load(context.rows, &keys::delivery(id, target))? else { refuse!(Refusal::JobChanged) };
     let mut delivery = Delivery { bucket: id, target, record };
@@ -204,8 +201,8 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
 }
 
 /// Nobody trims the feed of a deleted bucket, so its readers' lag is judged here.
-fn has_missed_changes<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn has_missed_changes(
+    context: &Context<'_>,
     bucket: &BucketRecord,
     place: Option<&(Feed, Position)>,
 ) -> Result<bool, RowsError> {
@@ -248,11 +245,7 @@ fn reader_at(position: Position) -> ReaderRecord {
 }
 
 impl Delivery<'_> {
-    fn move_to<R: Rows + ?Sized>(
-        &self,
-        context: &mut Context<'_, R>,
-        position: Position,
-    ) -> Result<(), RowsError> {
+    fn move_to(&self, context: &mut Context<'_>, position: Position) -> Result<(), RowsError> {
         context.save(keys::delivery_reader(self.bucket, self.target), &reader_at(position));
         let mut rules = delivery::rules(context.rows, self.bucket, self.target)?;
         if rules.forget(position.sequence) {
@@ -261,21 +254,14 @@ impl Delivery<'_> {
         Ok(())
     }
 
-    pub(super) fn move_to_end<R: Rows + ?Sized>(
-        &self,
-        context: &mut Context<'_, R>,
-    ) -> Result<(), RowsError> {
+    pub(super) fn move_to_end(&self, context: &mut Context<'_>) -> Result<(), RowsError> {
         let bucket = delivery::bucket(context.rows, self.bucket)?;
         let end = feed::open(context, self.bucket, bucket)?.end(context.rows)?;
         self.move_to(context, end)
     }
 
     /// Gives up the backlog. A target that gets no further events is not told.
-    fn skip_all<R: Rows + ?Sized>(
-        &mut self,
-        context: &mut Context<'_, R>,
-        bucket: &BucketRecord,
-    ) -> Result<(), RowsError> {
+    fn skip_all(&mut self, context: &mut Context<'_>, bucket: &BucketRecord) -> Result<(), RowsError> {
         if self.record.ends_at.is_some() || bucket.phase == BucketPhase::Sealed {
             self.record.ends_at.get_or_insert(bucket.sequence);
             self.abandon(context);
@@ -296,16 +282,12 @@ impl Delivery<'_> {
     }
 
     /// Takes the reader of a delivery that is ending, so that saving it removes it.
-    fn abandon<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) {
+    fn abandon(&self, context: &mut Context<'_>) {
         context.rows.delete(keys::delivery_reader(self.bucket, self.target));
     }
 
     /// Lets it deliver the changes up to `last`, and no others.
-    fn end<R: Rows + ?Sized>(
-        mut self,
-        context: &mut Context<'_, R>,
-        last: Sequence,
-    ) -> Result<(), RowsError> {
+    fn end(mut self, context: &mut Context<'_>, last: Sequence) -> Result<(), RowsError> {
         let mut rules = delivery::rules(context.rows, self.bucket, self.target)?;
         rules.set(last, None);
         context.save(keys::delivery_rules(self.bucket, self.target), &rules);
@@ -315,7 +297,7 @@ impl Delivery<'_> {
     }
 
     /// Saves it, or removes it if it is ending and has nothing left to send.
-    pub(super) fn save<R: Rows + ?Sized>(self, context: &mut Context<'_, R>) -> Result<(), RowsError> {
+    pub(super) fn save(self, context: &mut Context<'_>) -> Result<(), RowsError> {
         let reader: Option<ReaderRecord> =
             load(context.rows, &keys::delivery_reader(self.bucket, self.target))?;
         let is_done = |last| reader.is_none_or(|reader| reader.position.sequence >= last);
@@ -327,7 +309,7 @@ impl Delivery<'_> {
         Ok(())
     }
 
-    pub(super) fn remove<R: Rows + ?Sized>(self, context: &mut Context<'_, R>) {
+    pub(super) fn remove(self, context: &mut Context<'_>) {
         for key in [keys::delivery, keys::delivery_rules, keys::delivery_reader] {
             context.rows.delete(key(self.bucket, self.target));
         }

@@ -12,26 +12,16 @@ use esker_seal::{EncryptionMode, Envelope, sealed_length};
 use esker_types::Sequence;
 
 /// Counts an envelope that a row has gained.
-pub(super) fn count<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    envelope: Option<&Envelope>,
-) -> Result<(), RowsError> {
+pub(super) fn count(context: &mut Context<'_>, envelope: Option<&Envelope>) -> Result<(), RowsError> {
     change_count(context, envelope, 1)
 }
 
 /// Stops counting an envelope that a row has lost.
-pub(super) fn uncount<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    envelope: Option<&Envelope>,
-) -> Result<(), RowsError> {
+pub(super) fn uncount(context: &mut Context<'_>, envelope: Option<&Envelope>) -> Result<(), RowsError> {
     change_count(context, envelope, -1)
 }
 
-fn change_count<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    envelope: Option<&Envelope>,
-    by: i64,
-) -> Result<(), RowsError> {
+fn change_count(context: &mut Context<'_>, envelope: Option<&Envelope>, by: i64) -> Result<(), RowsError> {
     let Some(name) = envelope.and_then(Envelope::ring_key) else { return Ok(()) };
     let row = keys::envelope_count(name);
     let EnvelopeCount(before) = load(context.rows, &row)?.unwrap_or(EnvelopeCount(0));
@@ -43,7 +33,7 @@ fn change_count<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(crate) fn rewrap<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Rewrap) -> Applied {
+pub(crate) fn rewrap(context: &mut Context<'_>, command: &Rewrap) -> Applied {
     let names_key = |new: &NewEnvelope| {
         new.envelope.ring_key().is_some_and(|name| name.len() <= Envelope::KEY_NAME_BYTES_MAX)
     };
@@ -64,7 +54,7 @@ pub(crate) fn rewrap<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
             }
             EnvelopeHolder::Upload(upload) => {
                 let row = keys::upload(bucket, key, upload);
-                if let Some(mut upload) = load::<UploadRecord, _>(context.rows, &row)?
+                if let Some(mut upload) = load::<UploadRecord>(context.rows, &row)?
                     && let Some(encryption) = &mut upload.attachments.encryption
                     && replace(context, &mut encryption.envelope, new)?
                 {
@@ -77,8 +67,8 @@ pub(crate) fn rewrap<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
 }
 
 /// A version that is present or kept, unless it belongs to a deleted bucket that has yet to be purged.
-fn find<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn find(
+    context: &Context<'_>,
     Target { bucket, key }: &Target,
     sequence: Sequence,
 ) -> Result<Option<VersionRecord>, RowsError> {
@@ -89,8 +79,8 @@ fn find<R: Rows + ?Sized>(
 }
 
 /// Saves a version that has a new envelope.
-fn save<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn save(
+    context: &mut Context<'_>,
     Target { bucket: id, key }: &Target,
     sequence: Sequence,
     record: &VersionRecord,
@@ -99,7 +89,7 @@ fn save<R: Rows + ?Sized>(
     let mut bucket = context.bucket_for_upkeep(*id)?.ok_or_else(missing)?;
     let row = keys::kept(*id, key.as_bytes(), sequence);
     if bucket.snapshots.kept.count > 0
-        && let Some(kept) = load::<KeptRecord, _>(context.rows, &row)?
+        && let Some(kept) = load::<KeptRecord>(context.rows, &row)?
     {
         context.save(row, &KeptRecord { version: record.clone(), ..kept });
         return Ok(());
@@ -110,11 +100,7 @@ fn save<R: Rows + ?Sized>(
 }
 
 /// Replaces an envelope if it is the one that the sender opened. Returns whether it was.
-fn replace<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    old: &mut Envelope,
-    new: &NewEnvelope,
-) -> Result<bool, RowsError> {
+fn replace(context: &mut Context<'_>, old: &mut Envelope, new: &NewEnvelope) -> Result<bool, RowsError> {
     let NewEnvelope { replaces, envelope, .. } = new;
     let is_same = (old.salt, old.mode, old.identity, &old.context)
         == (*replaces, envelope.mode, envelope.identity, &envelope.context);
@@ -127,10 +113,7 @@ fn replace<R: Rows + ?Sized>(
 }
 
 /// Object Lock does not stand in the way: the version keeps its bytes, its id and its retention.
-pub(crate) fn encrypt_version<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &EncryptVersion,
-) -> Applied {
+pub(crate) fn encrypt_version(context: &mut Context<'_>, command: &EncryptVersion) -> Applied {
     let EncryptVersion { target, sequence, size, data: new, encryption, plain } = command;
     if !is_well_formed(command) {
         refuse!(Refusal::Malformed);

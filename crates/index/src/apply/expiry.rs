@@ -17,7 +17,7 @@ const OUTCOMES_PER_COMMAND: usize = 32;
 /// The same for completed uploads, of which each has two rows.
 const COMPLETED_PER_COMMAND: usize = 16;
 
-pub(super) fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+pub(super) fn expire(context: &mut Context<'_>) -> Result<(), RowsError> {
     let now = context.time();
     let is_due = |from: Timestamp| from.plus_millis(PAUSE_MILLIS) <= now;
     if is_due(context.group.outcomes_from) {
@@ -46,12 +46,7 @@ pub(super) fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(
     Ok(())
 }
 
-fn first_rows<R: Rows + ?Sized>(
-    rows: &R,
-    start: &[u8],
-    end: &[u8],
-    most: usize,
-) -> Result<Vec<Vec<u8>>, RowsError> {
+fn first_rows(rows: &dyn Rows, start: &[u8], end: &[u8], most: usize) -> Result<Vec<Vec<u8>>, RowsError> {
     let mut found = Vec::new();
     rows.scan(start, end, &mut |row, _| {
         found.push(row.to_vec());

@@ -17,7 +17,7 @@ use esker_types::{BucketId, Sequence, Timestamp};
 
 /// Takes a sequence for a change of tags, an ACL or a lock, if the bucket ever had a feed. Other buckets give them none, as
 /// log entries that were written without feeds must lead to the same version ids when they are replayed. Saves the bucket.
-pub(super) fn order<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, bucket: &mut BucketRecord) {
+pub(super) fn order(context: &mut Context<'_>, id: BucketId, bucket: &mut BucketRecord) {
     if bucket.feed != FeedPhase::Never || context.replayed.is_some() {
         past::order_other(context, id, bucket);
         context.save_bucket(id, bucket);
@@ -26,12 +26,7 @@ pub(super) fn order<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId
 
 /// Records a change that has taken the bucket's last sequence. A new null version shares that with the removal of the one that
 /// it replaces, and overwrites its row.
-pub(super) fn record<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    id: BucketId,
-    bucket: &BucketRecord,
-    change: Change<'_>,
-) {
+pub(super) fn record(context: &mut Context<'_>, id: BucketId, bucket: &BucketRecord, change: Change<'_>) {
     if bucket.feed != FeedPhase::Open {
         return;
     }
@@ -99,14 +94,14 @@ fn event(change: Change<'_>) -> Option<Event> {
 }
 
 /// 64 random bits: each half of a request id has a few fixed ones, in different places.
-pub(super) fn mark<R: Rows + ?Sized>(context: &Context<'_, R>) -> u64 {
+pub(super) fn mark(context: &Context<'_>) -> u64 {
     let (high, low) = context.command.request.0.as_u64_pair();
     high ^ low
 }
 
 /// The bucket's feed, which this opens unless it is open.
-pub(super) fn open<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn open(
+    context: &mut Context<'_>,
     id: BucketId,
     mut bucket: BucketRecord,
 ) -> Result<Feed, RowsError> {
@@ -126,7 +121,7 @@ pub(super) fn open<R: Rows + ?Sized>(
     Ok(Feed { bucket: id, record, is_open: true, last: bucket.sequence })
 }
 
-pub(crate) fn lease<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &LeaseFeed) -> Applied {
+pub(crate) fn lease(context: &mut Context<'_>, command: &LeaseFeed) -> Applied {
     let bucket = or_refuse!(context.readable_bucket(command.bucket)?);
     let mut record = open(context, command.bucket, bucket)?.record;
     record.leased_until =
@@ -135,7 +130,7 @@ pub(crate) fn lease<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Le
     done()
 }
 
-pub(crate) fn trim<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &TrimFeed) -> Applied {
+pub(crate) fn trim(context: &mut Context<'_>, command: &TrimFeed) -> Applied {
     let (id, now) = (command.bucket, context.expiry_time());
     let mut bucket = or_refuse!(context.readable_bucket(id)?);
     let Some(mut feed) = Feed::load(context.rows, id, &bucket)?.filter(|feed| feed.is_open) else {
@@ -166,8 +161,8 @@ pub(crate) fn trim<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Tri
 }
 
 /// Expires the readers that lag too long. Returns the position of the slowest of the others.
-fn expire_readers<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn expire_readers(
+    context: &mut Context<'_>,
     feed: &Feed,
     is_old: impl Fn(Timestamp) -> bool,
 ) -> Result<Option<Sequence>, RowsError> {

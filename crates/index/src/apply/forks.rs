@@ -19,8 +19,8 @@ use esker_types::{BucketId, Sequence};
 /// How many versions of a discarded fork one step of its purge releases.
 const PURGED_PER_STEP: usize = 100;
 
-fn fork_of<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn fork_of(
+    context: &Context<'_>,
     (id, bucket): (BucketId, &BucketRecord),
 ) -> Result<Option<ForkRecord>, RowsError> {
     // Sealing a filling bucket hides that it was one.
@@ -31,15 +31,15 @@ fn fork_of<R: Rows + ?Sized>(
 }
 
 /// Refuses protection for a fork that will be discarded in spite of it (snapshots 14).
-pub(super) fn check_lasting<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+pub(super) fn check_lasting(
+    context: &Context<'_>,
     bucket: (BucketId, &BucketRecord),
 ) -> Result<Result<(), Refusal>, RowsError> {
     let expires = fork_of(context, bucket)?.is_some_and(|fork| fork.expires.is_some());
     Ok(if expires { Err(Refusal::ForkExpires) } else { Ok(()) })
 }
 
-pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StartFork) -> Applied {
+pub(crate) fn start(context: &mut Context<'_>, command: &StartFork) -> Applied {
     let StartFork { bucket: id, source: source_id, at, keep_seconds } = *command;
     let mut bucket = or_refuse!(import::filling(context, id)?);
     let origin: Option<OriginRecord> = load(context.rows, &keys::origin(id))?;
@@ -76,7 +76,7 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
     done()
 }
 
-pub(crate) fn share<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ShareVersions) -> Applied {
+pub(crate) fn share(context: &mut Context<'_>, command: &ShareVersions) -> Applied {
     let id = command.bucket;
     let mut bucket = or_refuse!(import::filling(context, id)?);
     let fork = fork_of(context, (id, &bucket))?;
@@ -91,8 +91,8 @@ pub(crate) fn share<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Sh
     Ok(Ok(Done::Batch { outcomes }))
 }
 
-fn share_one<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn share_one(
+    context: &mut Context<'_>,
     (command, bucket): (&ShareVersions, &mut BucketRecord),
     source: BucketId,
     SharedVersion { key, sequence, has_tags }: &SharedVersion,
@@ -122,8 +122,8 @@ fn share_one<R: Rows + ?Sized>(
 }
 
 /// Releases the source of a bucket, if that is a fork which still pins it.
-pub(super) fn release_source<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn release_source(
+    context: &mut Context<'_>,
     (id, bucket): (BucketId, &BucketRecord),
 ) -> Result<(), RowsError> {
     let Some(fork) = fork_of(context, (id, bucket))?.filter(|fork| fork.has_pin) else { return Ok(()) };
@@ -136,7 +136,7 @@ pub(super) fn release_source<R: Rows + ?Sized>(
 }
 
 /// Deletes a fork that is over, with all its versions and in one commit. Its purge releases them.
-pub(crate) fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId) -> Applied {
+pub(crate) fn discard(context: &mut Context<'_>, id: BucketId) -> Applied {
     let Some(bucket) = context.bucket_for_upkeep(id)? else { refuse!(Refusal::NoSuchBucket) };
     if !is_fork_over(context.rows, (id, &bucket), context.expiry_time())? {
         refuse!(Refusal::PreconditionFailed);
@@ -146,8 +146,8 @@ pub(crate) fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: Bucket
 }
 
 /// Releases some versions of a discarded fork. Saves the bucket.
-pub(super) fn purge_some<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn purge_some(
+    context: &mut Context<'_>,
     id: BucketId,
     bucket: &mut BucketRecord,
 ) -> Result<(), RowsError> {

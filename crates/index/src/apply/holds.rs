@@ -14,7 +14,7 @@ use crate::store::{load, records_under};
 use esker_types::Timestamp;
 
 /// Takes or renews a hold, and removes those that have expired.
-pub(crate) fn hold<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) -> Applied {
+pub(crate) fn hold(context: &mut Context<'_>, holder: u64) -> Applied {
     let (own, now) = (keys::garbage_hold(holder), context.time());
     let (live, expired): (Vec<_>, Vec<_>) =
         all(context.rows)?.into_iter().partition(|(_, hold)| now < hold.until);
@@ -28,7 +28,7 @@ pub(crate) fn hold<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) 
     done()
 }
 
-pub(crate) fn renew<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) -> Applied {
+pub(crate) fn renew(context: &mut Context<'_>, holder: u64) -> Applied {
     let own: Option<GarbageHold> = load(context.rows, &keys::garbage_hold(holder))?;
     if own.is_none_or(|hold| hold.until <= context.time()) {
         refuse!(Refusal::PreconditionFailed);
@@ -36,13 +36,13 @@ pub(crate) fn renew<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64)
     hold(context, holder)
 }
 
-pub(crate) fn release<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) -> Applied {
+pub(crate) fn release(context: &mut Context<'_>, holder: u64) -> Applied {
     context.rows.delete(keys::garbage_hold(holder));
     done()
 }
 
 /// Limits every hold to one lifetime from now, after the group's time was set back.
-pub(super) fn shorten<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+pub(super) fn shorten(context: &mut Context<'_>) -> Result<(), RowsError> {
     let latest = context.time().plus_millis(HoldGarbage::LIFETIME_MILLIS);
     for (row, hold) in all(context.rows)? {
         context.save(row, &GarbageHold { until: hold.until.min(latest), ..hold });
@@ -51,10 +51,10 @@ pub(super) fn shorten<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<
 }
 
 /// The number of the first garbage entry that is held at this time.
-pub(crate) fn first_held<R: ReadRows + ?Sized>(rows: &R, now: Timestamp) -> Result<Option<u64>, RowsError> {
+pub(crate) fn first_held(rows: &dyn ReadRows, now: Timestamp) -> Result<Option<u64>, RowsError> {
     Ok(all(rows)?.into_iter().filter(|(_, hold)| now < hold.until).map(|(_, hold)| hold.first_entry).min())
 }
 
-fn all<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(Vec<u8>, GarbageHold)>, RowsError> {
+fn all(rows: &dyn ReadRows) -> Result<Vec<(Vec<u8>, GarbageHold)>, RowsError> {
     records_under(rows, &keys::garbage_holds(), |row| Some(row.to_vec()))
 }

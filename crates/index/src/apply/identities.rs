@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 /// How many changes followers can be behind before they have to read everything.
 const LOGGED_MAX: u64 = 10_000;
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeIdentities) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeIdentities) -> Applied {
     let ChangeIdentities { known, changes } = command;
     let fits = |(name, value): &(String, Option<bytes::Bytes>)| {
         (1..=CommandBody::IDENTITY_NAME_BYTES_MAX).contains(&name.len())
@@ -53,10 +53,7 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
 }
 
 /// Removes the oldest changes that are too many, and whatever else made the same version.
-fn shorten_log<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    record: &mut IdentitiesRecord,
-) -> Result<(), RowsError> {
+fn shorten_log(context: &mut Context<'_>, record: &mut IdentitiesRecord) -> Result<(), RowsError> {
     let most = record.logged.saturating_sub(LOGGED_MAX);
     if most == 0 {
         return Ok(());

@@ -26,15 +26,12 @@ const DATE_MAX: u64 = SEQUENCE_MAX / 2;
 type Checked<T> = Result<Result<T, Refusal>, RowsError>;
 
 /// The bucket, if it is filling and the command is an import's.
-pub(super) fn filling<R: Rows + ?Sized>(context: &Context<'_, R>, id: BucketId) -> Checked<BucketRecord> {
+pub(super) fn filling(context: &Context<'_>, id: BucketId) -> Checked<BucketRecord> {
     let bucket = or_refuse!(context.bucket(id)?);
     Ok(if bucket.phase == BucketPhase::Filling { Ok(bucket) } else { Err(Refusal::BucketNotFilling) })
 }
 
-pub(crate) fn write_version<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &WriteVersion,
-) -> Applied {
+pub(crate) fn write_version(context: &mut Context<'_>, command: &WriteVersion) -> Applied {
     let WriteVersion { target, id, date, content, attachments } = command;
     if !is_well_formed(command) {
         refuse!(Refusal::Malformed);
@@ -98,11 +95,7 @@ fn is_well_formed(command: &WriteVersion) -> bool {
     }
 }
 
-fn of_body<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &WriteVersion,
-    object: &NewObject,
-) -> Checked<ObjectRecord> {
+fn of_body(context: &mut Context<'_>, command: &WriteVersion, object: &NewObject) -> Checked<ObjectRecord> {
     let (length, encryption) =
         (command.stored_length(object.size), command.attachments.encryption.as_deref());
     let manifest = or_refuse!(objects::new_manifest(context, &object.data, length, encryption)?);
@@ -112,8 +105,8 @@ fn of_body<R: Rows + ?Sized>(
     Ok(Ok(object.record(manifest.map(|(id, _)| id), command.attachments.storage_class)))
 }
 
-fn of_upload<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn of_upload(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     WriteVersion { target, attachments, .. }: &WriteVersion,
     object: &UploadedObject,
@@ -148,7 +141,7 @@ fn of_upload<R: Rows + ?Sized>(
     }))
 }
 
-pub(crate) fn finish<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId) -> Applied {
+pub(crate) fn finish(context: &mut Context<'_>, id: BucketId) -> Applied {
     let mut bucket = or_refuse!(filling(context, id)?);
     if !rows_under(context.rows, &keys::bucket_uploads(id), 1)?.is_empty() {
         refuse!(Refusal::UploadsInProgress);

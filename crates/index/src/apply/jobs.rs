@@ -11,11 +11,11 @@ use bytes::Bytes;
 use esker_types::BucketId;
 
 /// All jobs of one kind of row.
-pub(crate) fn all<R: ReadRows + ?Sized>(rows: &R, kind: RowKind) -> Result<Vec<JobRecord>, RowsError> {
+pub(crate) fn all(rows: &dyn ReadRows, kind: RowKind) -> Result<Vec<JobRecord>, RowsError> {
     Ok(records_under(rows, kind.tag(), |_| Some(()))?.into_iter().map(|((), job)| job).collect())
 }
 
-pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StartJob) -> Applied {
+pub(crate) fn start(context: &mut Context<'_>, command: &StartJob) -> Applied {
     let StartJob { job: id, spec, secret } = command.clone();
     if secret.as_ref().is_some_and(|secret| secret.len() > JobRecord::SECRET_BYTES_MAX) {
         refuse!(Refusal::Malformed);
@@ -51,10 +51,10 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
 }
 
 /// Applies a command only if the job is as the step saw it, and records the step if the command succeeds.
-pub(crate) fn step<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(crate) fn step(
+    context: &mut Context<'_>,
     step: &JobStep,
-    command: impl FnOnce(&mut Context<'_, R>) -> Applied,
+    command: impl FnOnce(&mut Context<'_>) -> Applied,
 ) -> Applied {
     let job = running(context, step.job)?;
     let Some(mut job) = job.filter(|job| job.revision == step.revision) else { refuse!(Refusal::JobChanged) };
@@ -77,14 +77,14 @@ pub(crate) fn step<R: Rows + ?Sized>(
     Ok(outcome)
 }
 
-pub(crate) fn renew<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: JobId) -> Applied {
+pub(crate) fn renew(context: &mut Context<'_>, id: JobId) -> Applied {
     let Some(job) = running(context, id)? else { refuse!(Refusal::JobChanged) };
     save(context, job)?;
     done()
 }
 
-pub(crate) fn set_state<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(crate) fn set_state(
+    context: &mut Context<'_>,
     id: JobId,
     revision: Option<u64>,
     state: &JobState,
@@ -106,22 +106,19 @@ pub(crate) fn set_state<R: Rows + ?Sized>(
 }
 
 /// Cancels the jobs of a bucket that is being removed.
-pub(super) fn cancel_all<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    bucket: BucketId,
-) -> Result<(), RowsError> {
+pub(super) fn cancel_all(context: &mut Context<'_>, bucket: BucketId) -> Result<(), RowsError> {
     for job in all(context.rows, RowKind::Job)?.into_iter().filter(|job| job.spec.bucket == Some(bucket)) {
         save(context, JobRecord { state: JobState::Cancelled, revision: job.revision + 1, ..job })?;
     }
     Ok(())
 }
 
-fn running<R: Rows + ?Sized>(context: &Context<'_, R>, id: JobId) -> Result<Option<JobRecord>, RowsError> {
+fn running(context: &Context<'_>, id: JobId) -> Result<Option<JobRecord>, RowsError> {
     let job: Option<JobRecord> = load(context.rows, &keys::job(id))?;
     Ok(job.filter(|job| job.state == JobState::Running))
 }
 
-fn save<R: Rows + ?Sized>(context: &mut Context<'_, R>, mut job: JobRecord) -> Result<(), RowsError> {
+fn save(context: &mut Context<'_>, mut job: JobRecord) -> Result<(), RowsError> {
     job.updated = context.time();
     if !job.state.has_ended() {
         context.save(keys::job(job.id), &job);

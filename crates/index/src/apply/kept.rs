@@ -17,8 +17,8 @@ use esker_types::{BucketId, ObjectKey, Sequence};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Keeps a version that the bucket's last sequence removes. Call it while its tags and ACL are still there, and save the bucket.
-pub(super) fn keep<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn keep(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     Target { bucket: id, key }: &Target,
     (made, version): &Placed,
@@ -46,19 +46,15 @@ pub(super) fn keep<R: Rows + ?Sized>(
 }
 
 /// Adds to the kept bytes, modulo 2^64 like every change of usage.
-fn charge<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    bucket: &mut BucketRecord,
-    bytes: u64,
-) -> Result<(), RowsError> {
+fn charge(context: &mut Context<'_>, bucket: &mut BucketRecord, bytes: u64) -> Result<(), RowsError> {
     let charged = bucket.charged_bytes();
     bucket.snapshots.kept.bytes = bucket.snapshots.kept.bytes.wrapping_add(bytes);
     recharge(context, bucket, charged)
 }
 
 /// Updates the account after a change of the kept bytes, or of whether they count.
-pub(super) fn recharge<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn recharge(
+    context: &mut Context<'_>,
     bucket: &BucketRecord,
     before: u64,
 ) -> Result<(), RowsError> {
@@ -72,8 +68,8 @@ pub(super) fn recharge<R: Rows + ?Sized>(
 
 /// Decides again whether the bucket keeps all removed versions, after a change of its readers or its period. Saves the bucket if
 /// that changes.
-pub(super) fn review<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn review(
+    context: &mut Context<'_>,
     id: BucketId,
     bucket: &mut BucketRecord,
 ) -> Result<(), RowsError> {
@@ -86,8 +82,8 @@ pub(super) fn review<R: Rows + ?Sized>(
     recharge(context, bucket, charged)
 }
 
-fn release_data<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn release_data(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     kept: &KeptRecord,
 ) -> Result<(), RowsError> {
@@ -95,8 +91,8 @@ fn release_data<R: Rows + ?Sized>(
     charge(context, bucket, kept.bytes().wrapping_neg())
 }
 
-fn delete<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn delete(
+    context: &mut Context<'_>,
     (id, bucket): (BucketId, &mut BucketRecord),
     Queued { key, made, kept }: &Queued,
 ) -> Result<(), RowsError> {
@@ -108,15 +104,15 @@ fn delete<R: Rows + ?Sized>(
     release_data(context, bucket, kept)
 }
 
-pub(crate) fn release<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId) -> Applied {
+pub(crate) fn release(context: &mut Context<'_>, id: BucketId) -> Applied {
     let mut bucket = or_refuse!(context.bucket_in_phase(id)?);
     Ok(Ok(Done::Step(release_some(context, id, &mut bucket)?)))
 }
 
 /// Examines the next kept versions up to the first that a mirror holds, and releases those that no pinned sequence shows. Saves
 /// the bucket.
-pub(super) fn release_some<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn release_some(
+    context: &mut Context<'_>,
     id: BucketId,
     bucket: &mut BucketRecord,
 ) -> Result<Step, RowsError> {
@@ -154,8 +150,8 @@ pub(super) fn release_some<R: Rows + ?Sized>(
 
 /// Gives up the data of a key's kept versions. Those that a snapshot or a mirror's past shows stay as gone ones, or it would
 /// show an older one.
-pub(super) fn erase<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn erase(
+    context: &mut Context<'_>,
     (id, mut bucket): (BucketId, BucketRecord),
     key: &ObjectKey,
     plan: &ErasePlan,
@@ -168,7 +164,7 @@ pub(super) fn erase<R: Rows + ?Sized>(
         let Some(made) = planned.get(&at) else { return Ok(Ok(Done::Step(Step::More))) };
         shown.extend(*made);
     }
-    let kept = |made| load::<KeptRecord, _>(&*context.rows, &keys::kept(id, key, made));
+    let kept = |made| load::<KeptRecord>(&*context.rows, &keys::kept(id, key, made));
     for (_, snapshot) in all(context.rows, id)?.iter().filter(|(_, it)| it.is_locked(context.expiry_time())) {
         if let Some(Some(made)) = planned.get(&snapshot.sequence)
             && kept(*made)?.is_some_and(|kept| kept.has_object())

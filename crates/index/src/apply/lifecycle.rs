@@ -5,10 +5,7 @@ use crate::command::PutLifecycleWalk;
 use crate::keys;
 use crate::rows::Rows;
 
-pub(crate) fn put_walk<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PutLifecycleWalk,
-) -> Applied {
+pub(crate) fn put_walk(context: &mut Context<'_>, command: &PutLifecycleWalk) -> Applied {
     let PutLifecycleWalk { bucket, walk } = command;
     or_refuse!(context.bucket(*bucket)?);
     context.save(keys::lifecycle_walk(*bucket), walk);

@@ -31,10 +31,7 @@ pub(super) fn check(lock: Option<BucketLock>) -> Result<(), Refusal> {
     if period.is_none_or(RetentionPeriod::is_allowed) { Ok(()) } else { Err(Refusal::Malformed) }
 }
 
-pub(crate) fn put_bucket_lock<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PutBucketLock,
-) -> Applied {
+pub(crate) fn put_bucket_lock(context: &mut Context<'_>, command: &PutBucketLock) -> Applied {
     let PutBucketLock { bucket, lock } = *command;
     or_refuse!(check(Some(lock)));
     let mut record = or_refuse!(context.bucket(bucket)?);
@@ -50,8 +47,8 @@ pub(crate) fn put_bucket_lock<R: Rows + ?Sized>(
 }
 
 /// A version whose lock can be changed.
-fn find_lockable<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn find_lockable(
+    context: &Context<'_>,
     target: &Target,
     named: Option<&VersionId>,
 ) -> Result<Result<Found, Refusal>, RowsError> {
@@ -63,10 +60,7 @@ fn find_lockable<R: Rows + ?Sized>(
 }
 
 /// A retention that binds can be prolonged, and nothing else. None binds while its bucket is filling.
-pub(crate) fn put_retention<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PutRetention,
-) -> Applied {
+pub(crate) fn put_retention(context: &mut Context<'_>, command: &PutRetention) -> Applied {
     let PutRetention { target, version, retention, governance } = command;
     let mut found = or_refuse!(find_lockable(context, target, version.as_ref())?);
     let prolongs =
@@ -83,10 +77,7 @@ pub(crate) fn put_retention<R: Rows + ?Sized>(
     save(context, target, found, Attribute::Retention)
 }
 
-pub(crate) fn put_legal_hold<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PutLegalHold,
-) -> Applied {
+pub(crate) fn put_legal_hold(context: &mut Context<'_>, command: &PutLegalHold) -> Applied {
     let PutLegalHold { target, version, hold } = command;
     let mut found = or_refuse!(find_lockable(context, target, version.as_ref())?);
     found.object.lock.legal_hold = Some(*hold);

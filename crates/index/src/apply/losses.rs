@@ -9,17 +9,17 @@ use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, manifest_of, rows_under};
 use esker_types::{BlobId, DataId, ManifestId};
 
-pub(crate) fn record<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &RecordLoss) -> Applied {
+pub(crate) fn record(context: &mut Context<'_>, command: &RecordLoss) -> Applied {
     if command.blobs.len() > RecordLoss::BLOBS_MAX {
         refuse!(Refusal::Malformed);
     }
     for &BlobId { data, chunk } in &command.blobs {
-        let is_held = load::<DataRecord, _>(context.rows, &keys::data(data))? == Some(DataRecord::Held);
+        let is_held = load::<DataRecord>(context.rows, &keys::data(data))? == Some(DataRecord::Held);
         if !is_held || data.is_shard() || context.rows.get(&keys::loss(data))?.is_some() {
             continue;
         }
         let row = keys::unreadable(data);
-        match (command.state, load::<UnreadableRecord, _>(context.rows, &row)?) {
+        match (command.state, load::<UnreadableRecord>(context.rows, &row)?) {
             (LossState::None, Some(found)) if found.chunk == chunk => context.rows.delete(row),
             (LossState::Found, None) => context.save(row, &UnreadableRecord { chunk }),
             (LossState::Accepted, _) => {
@@ -33,7 +33,7 @@ pub(crate) fn record<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
 }
 
 /// Removes the records of this data. Returns how many there were.
-pub(super) fn forget<R: Rows + ?Sized>(rows: &mut R, data: DataId) -> Result<usize, RowsError> {
+pub(super) fn forget(rows: &mut dyn Rows, data: DataId) -> Result<usize, RowsError> {
     let mut removed = 0;
     for row in [keys::unreadable(data), keys::loss(data)] {
         // Nearly all data has none, and deleting an absent row would leave a tombstone.
@@ -46,7 +46,7 @@ pub(super) fn forget<R: Rows + ?Sized>(rows: &mut R, data: DataId) -> Result<usi
 }
 
 /// Whether the loss of a manifest, or of any of its data, was accepted.
-pub(crate) fn affect<R: ReadRows + ?Sized>(rows: &R, manifest: ManifestId) -> Result<bool, RowsError> {
+pub(crate) fn affect(rows: &dyn ReadRows, manifest: ManifestId) -> Result<bool, RowsError> {
     // A manifest can name 10,000 parts, and most groups have no loss at all.
     if rows_under(rows, keys::LOSSES, 1)?.is_empty() {
         return Ok(false);

@@ -80,8 +80,8 @@ macro_rules! or_refuse {
 pub(crate) use or_refuse;
 
 /// One command in the middle of being applied.
-pub(crate) struct Context<'a, R: Rows + ?Sized> {
-    pub(crate) rows: &'a mut R,
+pub(crate) struct Context<'a> {
+    pub(crate) rows: &'a mut dyn Rows,
     pub(crate) group: GroupRecord,
     pub(crate) group_id: GroupId,
     pub(crate) command: &'a Command,
@@ -99,7 +99,7 @@ pub(crate) struct Context<'a, R: Rows + ?Sized> {
     observer: &'a mut dyn FnMut(BucketId, Change<'_>),
 }
 
-impl<R: Rows + ?Sized> Context<'_, R> {
+impl Context<'_> {
     /// The incarnation, if this command may change it. This is the one place that keeps clients from changing a filling
     /// bucket or a mirror, and imports and mirrors from changing any other (import 35, changes 15).
     pub(crate) fn bucket(&self, bucket: BucketId) -> Result<Result<BucketRecord, Refusal>, RowsError> {
@@ -235,7 +235,7 @@ fn apply_until(
 }
 
 /// A refused command's data has no user and never gets one: it is garbage from now on.
-fn settle_new_data<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+fn settle_new_data(context: &mut Context<'_>) -> Result<(), RowsError> {
     // One that names too much at once is refused again, and the orphan sweep finds its data.
     let data = context.command.body.new_data();
     data::discard(context, &data).map(|_| ())

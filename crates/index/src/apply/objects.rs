@@ -17,8 +17,8 @@ use esker_types::{
 };
 
 /// Decides a write's condition against the key's newest version. A delete marker counts as no object.
-pub(super) fn check_condition<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn check_condition(
+    rows: &dyn ReadRows,
     target: &Target,
     condition: &WriteCondition,
 ) -> Result<Result<(), Refusal>, RowsError> {
@@ -45,8 +45,8 @@ fn holds(condition: &WriteCondition, current: Option<&ObjectRecord>) -> Result<(
 }
 
 /// What a write answers. Groups of level 1 do not show the id `null`, which S3 shows for copies into suspended buckets.
-pub(super) fn written<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+pub(super) fn written(
+    context: &Context<'_>,
     versioning: VersioningState,
     sequence: Sequence,
     record: &VersionRecord,
@@ -68,7 +68,7 @@ pub(super) fn written<R: Rows + ?Sized>(
     })))
 }
 
-pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutObject) -> Applied {
+pub(crate) fn put(context: &mut Context<'_>, command: &PutObject) -> Applied {
     let PutObject { target, object, condition, entropy, attachments, parts } = command;
     // Without its salt nobody could ever read it, and without an envelope nobody would know that it is encrypted.
     if command.salt().is_some() != (attachments.encryption.is_some() && object.size > 0) {
@@ -116,8 +116,8 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
 
 /// The manifest of a single upload, or none if it has no bytes.
 #[allow(clippy::type_complexity)]
-pub(super) fn new_manifest<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn new_manifest(
+    context: &mut Context<'_>,
     data: &NewData,
     length: u64,
     encryption: Option<&Encryption>,
@@ -139,7 +139,7 @@ pub(super) fn new_manifest<R: Rows + ?Sized>(
     Ok(Ok(Some((id, ManifestRecord { body, parts: Vec::new(), encryption }))))
 }
 
-pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CopyObject) -> Applied {
+pub(crate) fn copy(context: &mut Context<'_>, command: &CopyObject) -> Applied {
     let CopyObject { target, source, version: named, source_condition, headers, condition, .. } = command;
     let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     let Some(source_bucket) = open_bucket(context.rows, source.bucket)? else {
@@ -240,7 +240,7 @@ fn check_source(
     if holds { Ok(()) } else { Err(asked) }
 }
 
-pub(crate) fn delete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &DeleteObject) -> Applied {
+pub(crate) fn delete(context: &mut Context<'_>, command: &DeleteObject) -> Applied {
     let DeleteObject { target, version: named, condition, entropy, author, governance } = command;
     let bucket = or_refuse!(context.bucket(target.bucket)?);
     if *governance == Governance::Bypassed && bucket.lock.is_none() {
@@ -256,8 +256,8 @@ pub(crate) fn delete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &D
     }
 }
 
-fn delete_version<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn delete_version(
+    context: &mut Context<'_>,
     mut bucket: crate::records::BucketRecord,
     command: &DeleteObject,
     id: VersionId,
@@ -281,8 +281,8 @@ fn delete_version<R: Rows + ?Sized>(
     Ok(Ok(Done::Deleted { version: Some(id), marker }))
 }
 
-pub(super) fn delete_key<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn delete_key(
+    context: &mut Context<'_>,
     mut bucket: crate::records::BucketRecord,
     target: &Target,
     condition: Option<&ETagCondition>,

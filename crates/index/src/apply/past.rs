@@ -36,7 +36,7 @@ pub(crate) enum Traces {
     Omitted,
 }
 
-fn keeps_past<R: Rows + ?Sized>(context: &Context<'_, R>, bucket: &BucketRecord) -> bool {
+fn keeps_past(context: &Context<'_>, bucket: &BucketRecord) -> bool {
     context.group.level >= FormatLevel::Three
         && bucket.versioning != VersioningState::Unversioned
         && bucket.phase != BucketPhase::Filling
@@ -44,8 +44,8 @@ fn keeps_past<R: Rows + ?Sized>(context: &Context<'_, R>, bucket: &BucketRecord)
 
 /// Takes the next place in the bucket's order, and a date: always above every earlier date of the bucket. From level 3 on it is
 /// not before the group's time either, so that nothing can be added to a second that has passed.
-pub(super) fn order<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn order(
+    context: &mut Context<'_>,
     id: BucketId,
     bucket: &mut BucketRecord,
 ) -> (Sequence, Timestamp) {
@@ -66,11 +66,7 @@ pub(super) fn order<R: Rows + ?Sized>(
 }
 
 /// The same for a change that makes no version. Before level 3 those had no date, and in a filling bucket they have no place.
-pub(super) fn order_other<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    id: BucketId,
-    bucket: &mut BucketRecord,
-) {
+pub(super) fn order_other(context: &mut Context<'_>, id: BucketId, bucket: &mut BucketRecord) {
     if bucket.phase == BucketPhase::Filling {
         return;
     }
@@ -82,7 +78,7 @@ pub(super) fn order_other<R: Rows + ?Sized>(
 }
 
 /// Begins the past of a bucket that keeps versions from now on.
-pub(super) fn begin<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, bucket: &BucketRecord) {
+pub(super) fn begin(context: &mut Context<'_>, id: BucketId, bucket: &BucketRecord) {
     if keeps_past(context, bucket) {
         let record =
             beginning(bucket, context.replayed.as_ref().map_or(context.time(), |change| change.date));
@@ -91,8 +87,8 @@ pub(super) fn begin<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId
 }
 
 /// Begins the past of a bucket whose import has just finished: before the hour of its first version (import 16).
-pub(super) fn begin_imported<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn begin_imported(
+    context: &mut Context<'_>,
     id: BucketId,
     bucket: &BucketRecord,
 ) -> Result<(), RowsError> {
@@ -111,10 +107,7 @@ pub(super) fn begin_imported<R: Rows + ?Sized>(
 }
 
 /// Begins the past of all buckets that keep versions already.
-pub(super) fn begin_all<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    level: FormatLevel,
-) -> Result<(), RowsError> {
+pub(super) fn begin_all(context: &mut Context<'_>, level: FormatLevel) -> Result<(), RowsError> {
     if context.group.level >= FormatLevel::Three || level < FormatLevel::Three {
         return Ok(());
     }
@@ -142,8 +135,8 @@ fn beginning(bucket: &BucketRecord, now: Timestamp) -> PastRecord {
 
 /// Remembers a version whose rows are gone. The removal has the bucket's last place in the order; `current` is the version that
 /// is current from there on, and when it was made.
-pub(super) fn removed<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn removed(
+    context: &mut Context<'_>,
     target: &Target,
     bucket: &BucketRecord,
     (made, version): Placed,
@@ -200,8 +193,8 @@ pub(super) fn removed<R: Rows + ?Sized>(
 }
 
 /// Forgets the oldest removals whose time is over, or that are too many; on a full disk also those that no view needs.
-fn forget<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn forget(
+    context: &mut Context<'_>,
     id: BucketId,
     bucket: &BucketRecord,
     past: &mut PastRecord,
@@ -249,7 +242,7 @@ fn forget<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(crate) fn put_history<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutHistory) -> Applied {
+pub(crate) fn put_history(context: &mut Context<'_>, command: &PutHistory) -> Applied {
     let mut bucket = or_refuse!(context.readable_bucket(command.bucket)?);
     let mut settings = history(context.rows, command.bucket)?;
     settings.days = command.days.unwrap_or(settings.days);

@@ -13,14 +13,12 @@ use crate::store::{load, records_under, rows_under};
 use bytes::Bytes;
 use esker_types::Timestamp;
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeQueue) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeQueue) -> Applied {
     if !is_bounded(&command.change) {
         refuse!(Refusal::Malformed);
     }
     let (row, now) = (keys::target(&command.target), context.expiry_time());
-    let Some(mut target) = load::<TargetRecord, _>(context.rows, &row)? else {
-        refuse!(Refusal::NoSuchTarget)
-    };
+    let Some(mut target) = load::<TargetRecord>(context.rows, &row)? else { refuse!(Refusal::NoSuchTarget) };
     let TargetKind::Queue(queue) = &mut target.kind else { refuse!(Refusal::NoSuchTarget) };
     let outcome = match &command.change {
         QueueChange::Send(bodies)
@@ -73,12 +71,7 @@ fn is_bounded(change: &QueueChange) -> bool {
     }
 }
 
-fn has_room<R: Rows + ?Sized>(
-    rows: &R,
-    target: &str,
-    queue: &QueueRecord,
-    more: u64,
-) -> Result<bool, RowsError> {
+fn has_room(rows: &dyn Rows, target: &str, queue: &QueueRecord, more: u64) -> Result<bool, RowsError> {
     let (after, steps) =
         (queue.messages + more, |messages: u64| messages.div_ceil(QueueRecord::ALLOWANCE).max(1));
     if after > QueueRecord::MESSAGES_MAX || steps(after) == steps(queue.messages) {
@@ -90,11 +83,7 @@ fn has_room<R: Rows + ?Sized>(
     Ok(held + more <= QueueRecord::ACCOUNT_MESSAGES_MAX)
 }
 
-fn send<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    queue: &mut QueueRecord,
-    bodies: &[Bytes],
-) -> Applied {
+fn send(context: &mut Context<'_>, queue: &mut QueueRecord, bodies: &[Bytes]) -> Applied {
     let now = context.time();
     if queue.messages == 0 {
         (queue.oldest, queue.first_visible) = ((now, queue.next), (now, queue.next));
@@ -113,12 +102,7 @@ fn send<R: Rows + ?Sized>(
     done()
 }
 
-fn receive<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    queue: &mut QueueRecord,
-    max: usize,
-    seconds: u32,
-) -> Applied {
+fn receive(context: &mut Context<'_>, queue: &mut QueueRecord, max: usize, seconds: u32) -> Applied {
     let now = context.time();
     let visible = queue::by_visibility(context.rows, queue, Timestamp(0)..=now, max + 1)?;
     queue.first_visible = visible.get(max).copied().unwrap_or((now, u64::MAX));
@@ -133,11 +117,7 @@ fn receive<R: Rows + ?Sized>(
     Ok(Ok(Done::Received(receipts)))
 }
 
-fn set_visibility<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    queue: &mut QueueRecord,
-    entries: &[(Receipt, u32)],
-) -> Applied {
+fn set_visibility(context: &mut Context<'_>, queue: &mut QueueRecord, entries: &[(Receipt, u32)]) -> Applied {
     let mut outcomes = Vec::new();
     for (receipt, seconds) in entries {
         outcomes.push(match queue::received(context.rows, queue, *receipt)? {
@@ -151,7 +131,7 @@ fn set_visibility<R: Rows + ?Sized>(
     Ok(Ok(Done::Batch { outcomes }))
 }
 
-pub(crate) fn sweep<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Applied {
+pub(crate) fn sweep(context: &mut Context<'_>) -> Applied {
     let Some((row, value)) = rows_under(context.rows, RowKind::DroppedQueue.tag(), 1)?.pop() else {
         return Ok(Ok(Done::Step(Step::Finished)));
     };
@@ -165,8 +145,8 @@ pub(crate) fn sweep<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Applied {
 }
 
 /// Deletes messages from the oldest on, while the time at which they were sent is due.
-fn delete_oldest<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn delete_oldest(
+    context: &mut Context<'_>,
     queue: &mut QueueRecord,
     is_due: impl Fn(Timestamp) -> bool,
 ) -> Result<Step, RowsError> {
@@ -181,8 +161,8 @@ fn delete_oldest<R: Rows + ?Sized>(
     Ok(if queue::by_age(context.rows, queue, 1)?.is_empty() { Step::Finished } else { Step::More })
 }
 
-fn hide<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn hide(
+    context: &mut Context<'_>,
     queue: &mut QueueRecord,
     number: u64,
     message: MessageRecord,
@@ -193,24 +173,14 @@ fn hide<R: Rows + ?Sized>(
     put(context, queue, number, &MessageRecord { visible_at, ..message });
 }
 
-fn put<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    queue: &mut QueueRecord,
-    number: u64,
-    message: &MessageRecord,
-) {
+fn put(context: &mut Context<'_>, queue: &mut QueueRecord, number: u64, message: &MessageRecord) {
     let place = (message.visible_at, number);
     context.save(keys::message(queue.id, number), message);
     context.rows.put(keys::visibility(queue.id, place), Vec::new());
     (queue.messages, queue.first_visible) = (queue.messages + 1, queue.first_visible.min(place));
 }
 
-fn take<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    queue: &mut QueueRecord,
-    number: u64,
-    message: &MessageRecord,
-) {
+fn take(context: &mut Context<'_>, queue: &mut QueueRecord, number: u64, message: &MessageRecord) {
     context.rows.delete(keys::message(queue.id, number));
     context.rows.delete(keys::visibility(queue.id, (message.visible_at, number)));
     queue.messages = queue.messages.saturating_sub(1);

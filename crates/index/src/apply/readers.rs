@@ -10,7 +10,7 @@ use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use esker_types::BucketId;
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeReader) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeReader) -> Applied {
     let ChangeReader { bucket: id, ref name, ref caller, may_change_others, change } = *command;
     let is_lag = |seconds: u32| (1..=ReaderRecord::LAG_SECONDS_MAX).contains(&seconds);
     if !ReaderRecord::is_name(name)
@@ -21,7 +21,7 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     }
     let bucket = or_refuse!(context.readable_bucket(id)?);
     let row = keys::reader(id, name);
-    let reader = match (load::<ReaderRecord, _>(context.rows, &row)?, change) {
+    let reader = match (load::<ReaderRecord>(context.rows, &row)?, change) {
         (Some(reader), _) if reader.owner != *caller && !may_change_others => refuse!(Refusal::ForeignReader),
         (None, ReaderChange::Add { .. } | ReaderChange::AddMirror) => {
             let lag_seconds_max =
@@ -72,7 +72,7 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     changed(context, id, &reader)
 }
 
-fn changed<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, reader: &ReaderRecord) -> Applied {
+fn changed(context: &mut Context<'_>, id: BucketId, reader: &ReaderRecord) -> Applied {
     if reader.mirrored_at.is_some() {
         let mut bucket = or_refuse!(context.readable_bucket(id)?);
         kept::review(context, id, &mut bucket)?;
@@ -80,10 +80,6 @@ fn changed<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, reader:
     done()
 }
 
-fn open_at_end<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    id: BucketId,
-    bucket: BucketRecord,
-) -> Result<Position, RowsError> {
+fn open_at_end(context: &mut Context<'_>, id: BucketId, bucket: BucketRecord) -> Result<Position, RowsError> {
     feed::open(context, id, bucket)?.end(context.rows)
 }

@@ -38,8 +38,8 @@ pub(super) struct Addition(Option<Removal>);
 
 impl Removal {
     /// To remove a version of a key that is named by its id, which takes a code where MFA delete is on (object-api 14).
-    pub(super) fn of<R: Rows + ?Sized>(
-        context: &Context<'_, R>,
+    pub(super) fn of(
+        context: &Context<'_>,
         bucket: &BucketRecord,
         version: Placed,
         governance: Governance,
@@ -55,8 +55,8 @@ impl Removal {
         }
     }
 
-    fn without_code<R: Rows + ?Sized>(
-        context: &Context<'_, R>,
+    fn without_code(
+        context: &Context<'_>,
         (sequence, record): Placed,
         governance: Governance,
     ) -> Result<Removal, Refusal> {
@@ -67,7 +67,7 @@ impl Removal {
         Removal::unlocked(context, (sequence, record))
     }
 
-    fn unlocked<R: Rows + ?Sized>(context: &Context<'_, R>, version: Placed) -> Result<Removal, Refusal> {
+    fn unlocked(context: &Context<'_>, version: Placed) -> Result<Removal, Refusal> {
         match context.removals {
             Removals::Allowed => Ok(Removal(version)),
             Removals::Refused => Err(Refusal::RemovesVersion),
@@ -91,8 +91,8 @@ impl Removal {
 
 impl Addition {
     /// To add the next version of a key, as the bucket's state says.
-    pub(super) fn to<R: Rows + ?Sized>(
-        context: &Context<'_, R>,
+    pub(super) fn to(
+        context: &Context<'_>,
         bucket: &BucketRecord,
         target: &Target,
     ) -> Result<Result<Addition, Refusal>, RowsError> {

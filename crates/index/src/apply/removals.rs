@@ -29,7 +29,7 @@ fn is_well_formed(keys: &[KeyRemovals]) -> bool {
         && keys.iter().all(are_ordered)
 }
 
-pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &RemoveVersions) -> Applied {
+pub(crate) fn remove(context: &mut Context<'_>, command: &RemoveVersions) -> Applied {
     if !is_well_formed(&command.keys) {
         refuse!(Refusal::Malformed);
     }
@@ -63,11 +63,7 @@ pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
 }
 
 /// Whether these are there, objects, and noncurrent.
-fn are_retained<R: ReadRows + ?Sized>(
-    rows: &R,
-    target: &Target,
-    retained: &[Sequence],
-) -> Result<bool, RowsError> {
+fn are_retained(rows: &dyn ReadRows, target: &Target, retained: &[Sequence]) -> Result<bool, RowsError> {
     let Some(last) = retained.last() else { return Ok(true) };
     let key = target.key.as_bytes();
     if newest(rows, target.bucket, key)?.is_none_or(|(newest, _)| newest <= *last) {
@@ -82,15 +78,15 @@ fn are_retained<R: ReadRows + ?Sized>(
     Ok(true)
 }
 
-fn permission<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn permission(
+    context: &Context<'_>,
     bucket: &BucketRecord,
     target: &Target,
     &VersionRemoval { sequence, ref expected }: &VersionRemoval,
 ) -> Result<Result<Removal, Refusal>, RowsError> {
     let key = target.key.as_bytes();
     let row = |sequence| keys::version(target.bucket, key, sequence);
-    let Some(record) = load::<VersionRecord, _>(context.rows, &row(sequence))? else {
+    let Some(record) = load::<VersionRecord>(context.rows, &row(sequence))? else {
         return Ok(Err(Refusal::NoSuchVersion));
     };
     let holds = match *expected {
@@ -108,7 +104,7 @@ fn permission<R: Rows + ?Sized>(
     Ok(Removal::of(context, bucket, (sequence, record), Governance::Respected))
 }
 
-pub(crate) fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ExpireObjects) -> Applied {
+pub(crate) fn expire(context: &mut Context<'_>, command: &ExpireObjects) -> Applied {
     if command.objects.len() > CommandBody::REMOVALS_MAX {
         refuse!(Refusal::Malformed);
     }
@@ -129,12 +125,7 @@ pub(crate) fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &E
     Ok(Ok(Done::Batch { outcomes }))
 }
 
-fn expire_one<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    target: &Target,
-    current: Sequence,
-    entropy: u64,
-) -> Applied {
+fn expire_one(context: &mut Context<'_>, target: &Target, current: Sequence, entropy: u64) -> Applied {
     let bucket = or_refuse!(context.bucket(target.bucket)?);
     let newest = newest(context.rows, target.bucket, target.key.as_bytes())?;
     if !newest.is_some_and(|(sequence, record)| sequence == current && record.object().is_some()) {

@@ -13,11 +13,7 @@ use crate::store::rows_under;
 use esker_types::NodeId;
 
 /// Notes the nodes that lack data which is now referenced.
-pub(super) fn add<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    stored: &StoredData,
-    length: u64,
-) -> Result<(), RowsError> {
+pub(super) fn add(context: &mut Context<'_>, stored: &StoredData, length: u64) -> Result<(), RowsError> {
     for node in &stored.late {
         let row = keys::repair(*node, stored.data);
         if context.rows.get(&row)?.is_none() {
@@ -28,7 +24,7 @@ pub(super) fn add<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(crate) fn repaired<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Repaired) -> Applied {
+pub(crate) fn repaired(context: &mut Context<'_>, command: &Repaired) -> Applied {
     let Repaired { node, data } = command;
     if data.len() > CommandBody::DATA_IDS_MAX {
         refuse!(Refusal::Malformed);
@@ -43,7 +39,7 @@ pub(crate) fn repaired<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
 }
 
 /// Takes back some of a node's repair rows.
-pub(crate) fn forget<R: Rows + ?Sized>(context: &mut Context<'_, R>, node: NodeId) -> Applied {
+pub(crate) fn forget(context: &mut Context<'_>, node: NodeId) -> Applied {
     let most = CommandBody::DATA_IDS_MAX;
     let found = rows_under(context.rows, &keys::node_repairs(node), most)?;
     let step = if found.len() < most { Step::Finished } else { Step::More };
@@ -53,7 +49,7 @@ pub(crate) fn forget<R: Rows + ?Sized>(context: &mut Context<'_, R>, node: NodeI
     Ok(Ok(Done::Step(step)))
 }
 
-fn take<R: Rows + ?Sized>(context: &mut Context<'_, R>, row: Vec<u8>) -> Result<(), RowsError> {
+fn take(context: &mut Context<'_>, row: Vec<u8>) -> Result<(), RowsError> {
     context.group.repairs = context
         .group
         .repairs

@@ -14,7 +14,7 @@ use crate::rows::Rows;
 use crate::store::load;
 use esker_types::{Sequence, Timestamp, VersioningState};
 
-pub(crate) fn configure<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutReplication) -> Applied {
+pub(crate) fn configure(context: &mut Context<'_>, command: &PutReplication) -> Applied {
     let (id, mut names) = (command.bucket, Vec::new());
     let mut bucket = or_refuse!(context.readable_bucket(id)?);
     if let Some(rules) = &command.rules {

@@ -16,7 +16,7 @@ const EXPIRED_MAX: usize = 100;
 
 type Bucket = (BucketId, BucketRecord);
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeSnapshots) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeSnapshots) -> Applied {
     let (id, now) = (command.bucket, context.time());
     let bucket = (id, or_refuse!(context.readable_bucket(id)?));
     match &command.change {
@@ -60,10 +60,7 @@ pub(super) fn after(now: Timestamp, seconds: u32) -> Timestamp {
 }
 
 /// Whatever may give up kept versions needs a code under MFA delete (snapshots 5).
-pub(super) fn check_mfa<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    bucket: &BucketRecord,
-) -> Result<(), Refusal> {
+pub(super) fn check_mfa(context: &Context<'_>, bucket: &BucketRecord) -> Result<(), Refusal> {
     match (bucket.mfa_delete, context.mfa_code) {
         (Some(MfaDelete::Enabled), MfaCode::Missing) => Err(Refusal::NeedsMfaCode),
         _ => Ok(()),
@@ -71,8 +68,8 @@ pub(super) fn check_mfa<R: Rows + ?Sized>(
 }
 
 /// Writes the row of a pin. Saves the bucket.
-pub(super) fn pin<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn pin(
+    context: &mut Context<'_>,
     (id, mut bucket): Bucket,
     at: Sequence,
     row: Vec<u8>,
@@ -90,8 +87,8 @@ pub(super) fn pin<R: Rows + ?Sized>(
 }
 
 /// Deletes the row of a pin. Saves the bucket.
-pub(super) fn remove_pin<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn remove_pin(
+    context: &mut Context<'_>,
     (id, bucket): (BucketId, &mut BucketRecord),
     at: Sequence,
     row: Vec<u8>,
@@ -102,8 +99,8 @@ pub(super) fn remove_pin<R: Rows + ?Sized>(
     kept::recharge(context, bucket, charged)
 }
 
-fn take<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn take(
+    context: &mut Context<'_>,
     (id, bucket): Bucket,
     name: SnapshotName,
     snapshot: &SnapshotRecord,
@@ -125,14 +122,9 @@ fn take<R: Rows + ?Sized>(
     done()
 }
 
-fn lock<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    id: BucketId,
-    name: SnapshotName,
-    until: Timestamp,
-) -> Applied {
+fn lock(context: &mut Context<'_>, id: BucketId, name: SnapshotName, until: Timestamp) -> Applied {
     let row = keys::snapshot(id, name);
-    let Some(snapshot) = load::<SnapshotRecord, _>(context.rows, &row)? else {
+    let Some(snapshot) = load::<SnapshotRecord>(context.rows, &row)? else {
         refuse!(Refusal::NoSuchSnapshot)
     };
     if snapshot.is_locked(until) {
@@ -142,12 +134,8 @@ fn lock<R: Rows + ?Sized>(
     done()
 }
 
-fn drop_named<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    (id, mut bucket): Bucket,
-    name: SnapshotName,
-) -> Applied {
-    let Some(snapshot) = load::<SnapshotRecord, _>(context.rows, &keys::snapshot(id, name))? else {
+fn drop_named(context: &mut Context<'_>, (id, mut bucket): Bucket, name: SnapshotName) -> Applied {
+    let Some(snapshot) = load::<SnapshotRecord>(context.rows, &keys::snapshot(id, name))? else {
         refuse!(Refusal::NoSuchSnapshot)
     };
     if snapshot.is_locked(context.expiry_time()) {
@@ -161,8 +149,8 @@ fn drop_named<R: Rows + ?Sized>(
     done()
 }
 
-fn delete<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn delete(
+    context: &mut Context<'_>,
     (id, bucket): (BucketId, &mut BucketRecord),
     name: SnapshotName,
     at: Sequence,
@@ -171,7 +159,7 @@ fn delete<R: Rows + ?Sized>(
     remove_pin(context, (id, bucket), at, keys::snapshot_pin(id, at, name))
 }
 
-fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, (id, mut bucket): Bucket) -> Applied {
+fn expire(context: &mut Context<'_>, (id, mut bucket): Bucket) -> Applied {
     let due = expired(context.rows, id, context.expiry_time())?;
     for (name, snapshot) in due.iter().take(EXPIRED_MAX) {
         delete(context, (id, &mut bucket), *name, snapshot.sequence)?;
@@ -182,8 +170,8 @@ fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, (id, mut bucket): Buck
 /// The sender may drop snapshots.
 struct MayDrop;
 
-fn set_schedule<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn set_schedule(
+    context: &mut Context<'_>,
     (id, bucket): Bucket,
     name: SnapshotName,
     new: Option<ScheduleRecord>,
@@ -220,8 +208,8 @@ fn set_schedule<R: Rows + ?Sized>(
     done()
 }
 
-fn take_scheduled<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn take_scheduled(
+    context: &mut Context<'_>,
     bucket: Bucket,
     (schedule, slot): (SnapshotName, Timestamp),
     name: SnapshotName,

@@ -11,7 +11,7 @@ use crate::store::{load, stripes_from};
 use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel};
 use std::collections::BTreeSet;
 
-pub(crate) fn stage<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StageStripes) -> Applied {
+pub(crate) fn stage(context: &mut Context<'_>, command: &StageStripes) -> Applied {
     let StageStripes { data, length, stripes: new } = command;
     let added = u32::try_from(new.stripes.len()).ok();
     let Some(stripes) = added.and_then(|added| new.staged_before.checked_add(added)).filter(|all| *all > 0)
@@ -26,11 +26,7 @@ pub(crate) fn stage<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
 }
 
 /// Holds the data of a new version or part, with its stripes and repair rows. This must be the command's last check.
-pub(super) fn commit<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    stored: &StoredData,
-    length: u64,
-) -> Checked {
+pub(super) fn commit(context: &mut Context<'_>, stored: &StoredData, length: u64) -> Checked {
     or_refuse!(add(context, stored.data, length, &stored.stripes)?);
     context.save(keys::data(stored.data), &DataRecord::Held);
     if stored.stripes.staged_before > 0 {
@@ -40,12 +36,7 @@ pub(super) fn commit<R: Rows + ?Sized>(
 }
 
 /// Writes all stripes or none. The caller writes the data's own row.
-fn add<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    data: DataId,
-    length: u64,
-    new: &NewStripes,
-) -> Checked {
+fn add(context: &mut Context<'_>, data: DataId, length: u64, new: &NewStripes) -> Checked {
     if data::is_foreign(context, data) || !are_well_formed(context, data, length, new) {
         refuse!(Refusal::Malformed);
     }
@@ -73,12 +64,7 @@ fn add<R: Rows + ?Sized>(
     Ok(Ok(()))
 }
 
-fn are_well_formed<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    data: DataId,
-    length: u64,
-    new: &NewStripes,
-) -> bool {
+fn are_well_formed(context: &Context<'_>, data: DataId, length: u64, new: &NewStripes) -> bool {
     let (mut chunks, mut shards) = (BTreeSet::new(), BTreeSet::new());
     let are_valid = new.stripes.iter().all(|&(chunk, ref stripe)| {
         stripes::is_allowed(context, BlobId { data, chunk }, stripe)
@@ -91,22 +77,14 @@ fn are_well_formed<R: Rows + ?Sized>(
 }
 
 /// Whether the stripes that fit data of `before` bytes also fit data of `now` bytes.
-fn staged_still_fit<R: ReadRows + ?Sized>(
-    rows: &R,
-    data: DataId,
-    before: u64,
-    now: u64,
-) -> Result<bool, RowsError> {
+fn staged_still_fit(rows: &dyn ReadRows, data: DataId, before: u64, now: u64) -> Result<bool, RowsError> {
     // Earlier chunks are full at both lengths, and of the later ones at most one is within both.
     let chunk = u32::try_from(before.min(now) / CHUNK_BYTES).unwrap_or(u32::MAX);
     let last = stripes_from(rows, BlobId { data, chunk }, 2)?;
     Ok(last.iter().all(|(blob, stripe)| stripe.fits(blob.chunk, now)))
 }
 
-pub(crate) fn discard_abandoned<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &DiscardStaged,
-) -> Applied {
+pub(crate) fn discard_abandoned(context: &mut Context<'_>, command: &DiscardStaged) -> Applied {
     if command.data.len() > CommandBody::STAGED_MAX {
         refuse!(Refusal::Malformed);
     }

@@ -17,7 +17,7 @@ use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeId, Nod
 /// What a check gives: nothing, a refusal, or rows that can't be read.
 pub(super) type Checked = Result<Result<(), Refusal>, RowsError>;
 
-pub(crate) fn set<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetStripes) -> Applied {
+pub(crate) fn set(context: &mut Context<'_>, command: &SetStripes) -> Applied {
     let shards: usize = command.changes.iter().map(StripeChange::shards_changed).sum();
     if shards.max(command.changes.len()) > CommandBody::SHARDS_MAX {
         refuse!(Refusal::Malformed);
@@ -40,7 +40,7 @@ pub(crate) fn set<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetS
     Ok(Ok(Done::StripesSet { refused }))
 }
 
-fn check_change<R: Rows + ?Sized>(context: &Context<'_, R>, change: &StripeChange) -> Checked {
+fn check_change(context: &Context<'_>, change: &StripeChange) -> Checked {
     let StripeChange { blob, seen, new } = change;
     if !is_allowed(context, *blob, new) || seen.as_ref().is_some_and(|seen| !can_replace(seen, new)) {
         refuse!(Refusal::Malformed);
@@ -51,7 +51,7 @@ fn check_change<R: Rows + ?Sized>(context: &Context<'_, R>, change: &StripeChang
         Some(DataRecord::Staged { length, .. }) => Some(length),
         Some(DataRecord::Condemned(_) | DataRecord::Shard(_)) | None => refuse!(Refusal::DataNotHeld),
     };
-    if load::<StripeRecord, _>(context.rows, &keys::stripe(*blob))? != *seen {
+    if load::<StripeRecord>(context.rows, &keys::stripe(*blob))? != *seen {
         refuse!(Refusal::StripesMoved);
     }
     if length.is_some_and(|length| !new.fits(blob.chunk, length)) {
@@ -62,11 +62,7 @@ fn check_change<R: Rows + ?Sized>(context: &Context<'_, R>, change: &StripeChang
 }
 
 /// Whether this group may have this row.
-pub(super) fn is_allowed<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    blob: BlobId,
-    stripe: &StripeRecord,
-) -> bool {
+pub(super) fn is_allowed(context: &Context<'_>, blob: BlobId, stripe: &StripeRecord) -> bool {
     blob.data.group() == context.group_id && stripe.is_well_formed(blob)
 }
 
@@ -79,7 +75,7 @@ fn can_replace(seen: &StripeRecord, new: &StripeRecord) -> bool {
 }
 
 /// The length of a single upload. No row leads from a part's data id to its length.
-fn known_length<R: ReadRows + ?Sized>(rows: &R, data: DataId) -> Result<Option<u64>, RowsError> {
+fn known_length(rows: &dyn ReadRows, data: DataId) -> Result<Option<u64>, RowsError> {
     let manifest: Option<ManifestRecord> = load(rows, &keys::manifest(data.manifest()))?;
     let Some(ManifestBody::Extents(extents)) = manifest.map(|manifest| manifest.body) else {
         return Ok(None);
@@ -89,8 +85,8 @@ fn known_length<R: ReadRows + ?Sized>(rows: &R, data: DataId) -> Result<Option<u
 
 /// New shards need unused ids, and nodes that store data and have not left (erasure 38). A further group knows only of the
 /// nodes that are being removed.
-pub(super) fn check_new_shards<'s, R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+pub(super) fn check_new_shards<'s>(
+    context: &Context<'_>,
     shards: impl Iterator<Item = &'s ShardRef>,
 ) -> Checked {
     for &ShardRef { node, data } in shards {
@@ -111,7 +107,7 @@ pub(super) fn check_new_shards<'s, R: Rows + ?Sized>(
     Ok(Ok(()))
 }
 
-pub(crate) fn ban<R: Rows + ?Sized>(context: &mut Context<'_, R>, node: NodeId) -> Applied {
+pub(crate) fn ban(context: &mut Context<'_>, node: NodeId) -> Applied {
     if context.rows.get(&keys::node_shards(node))?.is_some() {
         refuse!(Refusal::NodeInUse);
     }
@@ -121,8 +117,8 @@ pub(crate) fn ban<R: Rows + ?Sized>(context: &mut Context<'_, R>, node: NodeId) 
 }
 
 /// Writes and counts a stripe, and holds its `added` shards. The row that it replaces must be uncounted already.
-pub(super) fn save<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn save(
+    context: &mut Context<'_>,
     blob: BlobId,
     stripe: &StripeRecord,
     added: impl Iterator<Item = (DataId, u64)>,
@@ -139,9 +135,9 @@ pub(super) fn save<R: Rows + ?Sized>(
     note_stripe(context)
 }
 
-fn uncount<R: Rows + ?Sized>(context: &mut Context<'_, R>, stripe: &StripeRecord) -> Result<(), RowsError> {
+fn uncount(context: &mut Context<'_>, stripe: &StripeRecord) -> Result<(), RowsError> {
     for (row, bytes) in keys::stripe_tallies(stripe) {
-        match load::<Tally, _>(context.rows, &row)?.and_then(|tally| tally.without(bytes)) {
+        match load::<Tally>(context.rows, &row)?.and_then(|tally| tally.without(bytes)) {
             Some(Tally { count: 0, .. }) => context.rows.delete(row),
             Some(tally) => context.save(row, &tally),
             None => return Err(RowsError::corrupt(&row, "more stripes than counted")),
@@ -151,14 +147,14 @@ fn uncount<R: Rows + ?Sized>(context: &mut Context<'_, R>, stripe: &StripeRecord
 }
 
 /// Lists shards that no stripe names any more as garbage.
-fn release_shards<R: Rows + ?Sized>(context: &mut Context<'_, R>, shards: &[(DataId, u64)]) {
+fn release_shards(context: &mut Context<'_>, shards: &[(DataId, u64)]) {
     for (shard, _) in shards {
         context.save(keys::data(*shard), &DataRecord::Held);
     }
     data::add_garbage(context, shards);
 }
 
-pub(crate) fn drop_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &DropStripes) -> Applied {
+pub(crate) fn drop_garbage(context: &mut Context<'_>, command: &DropStripes) -> Applied {
     let DropStripes { steps, from } = command;
     if steps.len() > CommandBody::RECLAIM_STEPS_MAX {
         refuse!(Refusal::Malformed);
@@ -184,7 +180,7 @@ pub(crate) fn drop_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, comma
 }
 
 /// Whether the group has a stripe row. Many have none although coding is on, and need not scan for one for each data id.
-fn any_exist<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<bool, RowsError> {
+fn any_exist(context: &Context<'_>) -> Result<bool, RowsError> {
     // The counters are a few rows. A scan of the stripes themselves would step over the tombstones of all dropped ones.
     Ok(context.group.level >= FormatLevel::Five
         && erasure(context.rows)?.ever_on
@@ -192,10 +188,7 @@ fn any_exist<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<bool, RowsErr
 }
 
 /// Whether these steps would reclaim data that has a stripe row, whose shards would then be held for ever.
-pub(super) fn block_reclaim<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    steps: &[ReclaimStep],
-) -> Result<bool, RowsError> {
+pub(super) fn block_reclaim(context: &Context<'_>, steps: &[ReclaimStep]) -> Result<bool, RowsError> {
     if any_exist(context)? {
         for data in data::next_to_reclaim(context.rows, steps)? {
             if !stripes_from(context.rows, BlobId { data, chunk: 0 }, 1)?.is_empty() {
@@ -207,10 +200,7 @@ pub(super) fn block_reclaim<R: Rows + ?Sized>(
 }
 
 /// The offset at which the data's last coded blob ends; none if it has no stripe.
-pub(super) fn coded_end<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    data: DataId,
-) -> Result<Option<u64>, RowsError> {
+pub(super) fn coded_end(context: &Context<'_>, data: DataId) -> Result<Option<u64>, RowsError> {
     if !any_exist(context)? {
         return Ok(None);
     }

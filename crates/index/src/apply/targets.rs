@@ -8,7 +8,7 @@ use crate::records::{QueueAttributes, QueueRecord, TargetKind, TargetRecord};
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, records_under, rows_under};
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeTarget) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeTarget) -> Applied {
     let Some(account) = TargetRecord::account_of(&command.target) else { refuse!(Refusal::Malformed) };
     let (row, now) = (keys::target(&command.target), context.time());
     let before: Option<TargetRecord> = load(context.rows, &row)?;
@@ -68,14 +68,14 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
 }
 
 /// Leaves a queue's messages to `SweepQueues`, since one command can't delete them all.
-fn drop_messages<R: Rows + ?Sized>(context: &mut Context<'_, R>, queue: &QueueRecord) {
+fn drop_messages(context: &mut Context<'_>, queue: &QueueRecord) {
     if queue.messages > 0 {
         context.save(keys::of_queue(RowKind::DroppedQueue, queue.id), queue);
     }
 }
 
 /// Dropped messages count against no account, so filling and purging queues could otherwise outrun the sweep without bound.
-fn is_sweep_behind<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<bool, RowsError> {
+fn is_sweep_behind(context: &Context<'_>) -> Result<bool, RowsError> {
     let dropped: Vec<((), QueueRecord)> =
         records_under(context.rows, RowKind::DroppedQueue.tag(), |_| Some(()))?;
     let messages: u64 = dropped.iter().map(|((), queue)| queue.messages).sum();
@@ -83,7 +83,7 @@ fn is_sweep_behind<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<bool, R
 }
 
 /// Random, so that the receipts of a deleted or purged queue mean nothing to its successor.
-fn unused_id<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<u64, RowsError> {
+fn unused_id(context: &Context<'_>) -> Result<u64, RowsError> {
     let targets: Vec<((), TargetRecord)> = records_under(context.rows, RowKind::Target.tag(), |_| Some(()))?;
     let mut id = feed::mark(context);
     while targets.iter().any(|((), target)| target.queue().is_some_and(|queue| queue.id == id))
@@ -94,7 +94,7 @@ fn unused_id<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<u64, RowsErro
     Ok(id)
 }
 
-fn has_room<R: Rows + ?Sized>(context: &Context<'_, R>, account: &str) -> Result<bool, RowsError> {
+fn has_room(context: &Context<'_>, account: &str) -> Result<bool, RowsError> {
     let all = rows_under(context.rows, RowKind::Target.tag(), usize::MAX)?;
     let prefix = keys::target(&format!("{account}:"));
     let own = all.iter().filter(|(row, _)| row.starts_with(&prefix)).count();

@@ -10,7 +10,7 @@ use crate::rows::{Rows, RowsError};
 use crate::store::{Stored, newest, stored};
 use esker_types::{Sequence, VersioningState};
 
-pub(crate) fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &UndoKeys) -> Applied {
+pub(crate) fn apply(context: &mut Context<'_>, command: &UndoKeys) -> Applied {
     let mut bucket = or_refuse!(check(context, command)?);
     let mut skipped = Vec::new();
     for (position, key) in (0u32..).zip(&command.keys) {
@@ -22,8 +22,8 @@ pub(crate) fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Un
 }
 
 /// The bucket, if these keys can be taken back in it.
-pub(super) fn check<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+pub(super) fn check(
+    context: &Context<'_>,
     command: &UndoKeys,
 ) -> Result<Result<BucketRecord, Refusal>, RowsError> {
     if command.keys.len() > CommandBody::UNDO_KEYS_MAX {
@@ -39,8 +39,8 @@ pub(super) fn check<R: Rows + ?Sized>(
 }
 
 /// Takes back the key at this position of a checked command. Returns the version that it added, or why it added none.
-pub(super) fn take_back<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn take_back(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     command: &UndoKeys,
     position: u32,
@@ -56,8 +56,8 @@ pub(super) fn take_back<R: Rows + ?Sized>(
 
 /// The body and the tags of the version that takes a key back, with a hold on its data, or why there is none.
 #[allow(clippy::type_complexity)]
-fn new_body<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn new_body(
+    context: &mut Context<'_>,
     target: &Target,
     key: &UndoneKey,
 ) -> Result<Result<(VersionBody, Vec<(String, String)>), UndoEffect>, RowsError> {

@@ -17,7 +17,7 @@ const FORGOTTEN_PER_START: usize = 2;
 /// Most pages of an old job's journal that one command deletes.
 const PAGES_PER_START: usize = 400;
 
-pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StartUndo) -> Applied {
+pub(crate) fn start(context: &mut Context<'_>, command: &StartUndo) -> Applied {
     let StartUndo { bucket, spec } = command;
     let record = or_refuse!(context.bucket(*bucket)?);
     if record.versioning != VersioningState::Enabled {
@@ -59,12 +59,7 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
 }
 
 /// Saves the next revision of a job, which has this state.
-fn save<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    bucket: BucketId,
-    job: &mut UndoJob,
-    state: UndoState,
-) {
+fn save(context: &mut Context<'_>, bucket: BucketId, job: &mut UndoJob, state: UndoState) {
     match (job.state == UndoState::Running, state == UndoState::Running) {
         (false, true) => context.rows.put(keys::running_undo(bucket, job.id), vec![1]),
         (true, false) => context.rows.delete(keys::running_undo(bucket, job.id)),
@@ -104,11 +99,7 @@ fn surplus_by_owner(jobs: &[UndoJob]) -> Vec<&UndoJob> {
     surplus
 }
 
-fn forget<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    bucket: BucketId,
-    job: &UndoJob,
-) -> Result<(), RowsError> {
+fn forget(context: &mut Context<'_>, bucket: BucketId, job: &UndoJob) -> Result<(), RowsError> {
     let pages = rows_under(context.rows, &keys::undo_journal(bucket, job.id, b""), PAGES_PER_START)?;
     if pages.len() < PAGES_PER_START {
         context.rows.delete(keys::undo_job(bucket, job.id));
@@ -119,7 +110,7 @@ fn forget<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(crate) fn batch<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &UndoBatch) -> Applied {
+pub(crate) fn batch(context: &mut Context<'_>, command: &UndoBatch) -> Applied {
     let UndoBatch { job: id, revision, undo, effects, next } = command;
     let job: Option<UndoJob> = load(context.rows, &keys::undo_job(undo.bucket, *id))?;
     let Some(mut job) = job.filter(|job| job.revision == *revision && job.state == UndoState::Running) else {
@@ -153,7 +144,7 @@ pub(crate) fn batch<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Un
     done()
 }
 
-pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetUndoState) -> Applied {
+pub(crate) fn set_state(context: &mut Context<'_>, command: &SetUndoState) -> Applied {
     let SetUndoState { bucket, job: id, revision, state, creator } = command;
     if matches!(state, UndoState::Done | UndoState::Forgotten) {
         refuse!(Refusal::Malformed);
@@ -175,10 +166,7 @@ pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command:
 pub(super) struct Holds(Vec<UndoSpec>);
 
 impl Holds {
-    pub(super) fn of<R: Rows + ?Sized>(
-        context: &Context<'_, R>,
-        bucket: BucketId,
-    ) -> Result<Holds, RowsError> {
+    pub(super) fn of(context: &Context<'_>, bucket: BucketId) -> Result<Holds, RowsError> {
         if context.group.level < FormatLevel::Four {
             return Ok(Holds::default());
         }
@@ -187,9 +175,9 @@ impl Holds {
     }
 
     /// The versions of a key that any of them holds.
-    pub(super) fn versions<R: ReadRows + ?Sized>(
+    pub(super) fn versions(
         &self,
-        rows: &R,
+        rows: &dyn ReadRows,
         Target { bucket, key }: &Target,
     ) -> Result<Vec<Sequence>, RowsError> {
         let mut held = Vec::new();
@@ -201,8 +189,8 @@ impl Holds {
 }
 
 /// The versions of a key that were current at one job's goal or base.
-pub(crate) fn held_versions<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn held_versions(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &ObjectKey,
     spec: &UndoSpec,

@@ -21,7 +21,7 @@ use esker_types::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateUpload) -> Applied {
+pub(crate) fn create(context: &mut Context<'_>, command: &CreateUpload) -> Applied {
     let CreateUpload { target, upload, headers, checksum, attachments, condition_headers } = command;
     let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     or_refuse!(attachments::check(&bucket, attachments));
@@ -33,7 +33,7 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
         condition_headers: condition_headers.clone(),
     };
     let row = keys::upload(target.bucket, target.key.as_bytes(), *upload);
-    match load::<UploadRecord, _>(context.rows, &row)? {
+    match load::<UploadRecord>(context.rows, &row)? {
         None => count(context, &mut bucket, target, *upload, Amount { count: 1, bytes: 0 })?,
         // Parts that it has already would not open with another key.
         Some(old) if old.attachments.envelope().or(attachments.envelope()).is_some() => {
@@ -46,15 +46,15 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     done()
 }
 
-pub(super) fn find<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn find(
+    rows: &dyn ReadRows,
     target: &Target,
     upload: UploadId,
 ) -> Result<Option<UploadRecord>, RowsError> {
     load(rows, &keys::upload(target.bucket, target.key.as_bytes(), upload))
 }
 
-pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutPart) -> Applied {
+pub(crate) fn put_part(context: &mut Context<'_>, command: &PutPart) -> Applied {
     let PutPart { target, upload, number, size, etag, checksums, data: stored, salt } = command;
     let late = stored.as_ref().map_or(0, |stored| stored.late.len());
     if !(1..=PART_NUMBER_MAX).contains(number)
@@ -108,8 +108,8 @@ fn has_twice(checksums: &[Checksum]) -> bool {
 }
 
 /// The pages of an upload's parts: row key and parts.
-fn pages<R: ReadRows + ?Sized>(
-    rows: &R,
+fn pages(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     upload: UploadId,
 ) -> Result<Vec<(Vec<u8>, PartPage)>, RowsError> {
@@ -129,8 +129,8 @@ fn pages<R: ReadRows + ?Sized>(
 }
 
 /// All parts of an upload, by number.
-pub(crate) fn all_parts<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn all_parts(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     upload: UploadId,
 ) -> Result<Vec<PartRecord>, RowsError> {
@@ -138,18 +138,15 @@ pub(crate) fn all_parts<R: ReadRows + ?Sized>(
 }
 
 /// Removes the row of an upload.
-pub(super) fn take_row<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    row: Vec<u8>,
-) -> Result<(), RowsError> {
+pub(super) fn take_row(context: &mut Context<'_>, row: Vec<u8>) -> Result<(), RowsError> {
     let upload: Option<UploadRecord> = load(context.rows, &row)?;
     context.rows.delete(row);
     encryption::uncount(context, upload.as_ref().and_then(|upload| upload.attachments.envelope()))
 }
 
 /// Removes the rows of an upload's parts and returns the parts.
-pub(super) fn take_parts<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn take_parts(
+    context: &mut Context<'_>,
     bucket: BucketId,
     upload: UploadId,
 ) -> Result<Vec<PartRecord>, RowsError> {
@@ -167,8 +164,8 @@ pub(super) fn stored(parts: &[PartRecord]) -> Vec<(DataId, u64)> {
 }
 
 /// Changes what an upload counts as, and saves the bucket with it.
-fn count<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn count(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     upload: UploadId,
@@ -183,8 +180,8 @@ fn count<R: Rows + ?Sized>(
 }
 
 /// An upload with these parts is none any more.
-fn uncount<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn uncount(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     upload: UploadId,
@@ -196,7 +193,7 @@ fn uncount<R: Rows + ?Sized>(
     count(context, bucket, target, upload, amount)
 }
 
-pub(crate) fn abort<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &AbortUpload) -> Applied {
+pub(crate) fn abort(context: &mut Context<'_>, command: &AbortUpload) -> Applied {
     let AbortUpload { target, upload } = command;
     let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     if find(context.rows, target, *upload)?.is_none() {
@@ -246,7 +243,7 @@ pub(super) fn check_size(parts: &[PartRecord], stated: Option<u64>) -> Result<u6
 /// How long the outcome of a Complete is kept for replays, in milliseconds: a week.
 const COMPLETED_MILLIS: u64 = 7 * 24 * 3600 * 1000;
 
-pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CompleteUpload) -> Applied {
+pub(crate) fn complete(context: &mut Context<'_>, command: &CompleteUpload) -> Applied {
     let CompleteUpload { target, upload, parts, etag, checksum, size, condition, entropy } = command;
     let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     if let Some(replayed) = replay(context.rows, target, *upload, parts)? {
@@ -284,8 +281,8 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
 }
 
 /// Ends an upload, and makes a manifest of the chosen parts for an object with this checksum. The others become garbage.
-pub(super) fn assemble<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn assemble(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     (upload, record): (UploadId, &UploadRecord),
@@ -334,8 +331,8 @@ fn fingerprint(target: &Target, parts: &[CompletePart]) -> u64 {
     hash.finish()
 }
 
-fn replay<R: ReadRows + ?Sized>(
-    rows: &R,
+fn replay(
+    rows: &dyn ReadRows,
     target: &Target,
     upload: UploadId,
     parts: &[CompletePart],
@@ -345,12 +342,7 @@ fn replay<R: ReadRows + ?Sized>(
     Ok(same.map(|record| record.outcome.0))
 }
 
-fn remember<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    target: &Target,
-    upload: UploadId,
-    record: &CompletedRecord,
-) {
+fn remember(context: &mut Context<'_>, target: &Target, upload: UploadId, record: &CompletedRecord) {
     context.save(keys::completed(target.bucket, upload), record);
     let until = context.time().plus_millis(COMPLETED_MILLIS);
     context.rows.put(keys::completed_until(until, target.bucket, upload), Vec::new());

@@ -19,10 +19,10 @@ pub(crate) const PREFIXES_MAX: u32 = 1_000;
 /// How many daily samples a bucket keeps.
 const SAMPLES_MAX: usize = 366;
 
-pub(crate) fn sample<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SampleUsage) -> Applied {
+pub(crate) fn sample(context: &mut Context<'_>, command: &SampleUsage) -> Applied {
     let Some(bucket) = context.bucket_for_upkeep(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
     let row = keys::usage_history(command.bucket);
-    let UsageHistory(mut samples) = load::<UsageHistory, _>(context.rows, &row)?.unwrap_or_default();
+    let UsageHistory(mut samples) = load::<UsageHistory>(context.rows, &row)?.unwrap_or_default();
     if let Err(place) = samples.binary_search_by_key(&command.day, |(day, _)| *day) {
         samples.insert(place, (command.day, bucket.usage.total.bytes()));
         samples.drain(..samples.len().saturating_sub(SAMPLES_MAX));
@@ -86,8 +86,8 @@ pub(crate) fn top_level(key: &[u8]) -> &[u8] {
 }
 
 /// Changes what is counted of a key's prefix and of its bucket. The caller saves the bucket.
-pub(super) fn change<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn change(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     change: Usage,
@@ -95,8 +95,8 @@ pub(super) fn change<R: Rows + ?Sized>(
     change_prefix(context, bucket, target.bucket, top_level(target.key.as_bytes()), change)
 }
 
-pub(super) fn change_prefix<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn change_prefix(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     id: BucketId,
     prefix: &[u8],
@@ -108,12 +108,12 @@ pub(super) fn change_prefix<R: Rows + ?Sized>(
     bucket.usage.total = bucket.usage.total + change;
     account_quota::add(context, &bucket.owner, change.bytes())?;
     let (own, others) = (keys::prefix_usage(id, prefix), keys::other_usage(id));
-    if let Some(usage) = load::<Usage, _>(context.rows, &own)? {
+    if let Some(usage) = load::<Usage>(context.rows, &own)? {
         let is_left = put(context, own, usage + change);
         bucket.usage.prefixes -= u32::from(!is_left);
         return Ok(());
     }
-    match load::<Usage, _>(context.rows, &others)? {
+    match load::<Usage>(context.rows, &others)? {
         Some(usage) => {
             put(context, others, usage + change);
         }
@@ -129,7 +129,7 @@ pub(super) fn change_prefix<R: Rows + ?Sized>(
 }
 
 /// Writes a row unless there is nothing to count; says whether it did.
-fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, row: Vec<u8>, usage: Usage) -> bool {
+fn put(context: &mut Context<'_>, row: Vec<u8>, usage: Usage) -> bool {
     let is_left = usage != Usage::default();
     if is_left {
         context.save(row, &usage);
@@ -141,8 +141,8 @@ fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, row: Vec<u8>, usage: Usag
 
 /// Whether a bucket and its account may take so many bytes, if others go for them. What frees space is always allowed. A
 /// bucket's own quota counts only once everything in it is counted, and no quota binds an import (import 2) or a mirror.
-pub(super) fn check_quota<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+pub(super) fn check_quota(
+    context: &Context<'_>,
     bucket: &BucketRecord,
     added: u64,
     freed: u64,
@@ -164,7 +164,7 @@ pub(super) fn check_quota<R: Rows + ?Sized>(
     Ok(Ok(()))
 }
 
-pub(crate) fn put_quota<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutBucketQuota) -> Applied {
+pub(crate) fn put_quota(context: &mut Context<'_>, command: &PutBucketQuota) -> Applied {
     let mut bucket = or_refuse!(context.readable_bucket(command.bucket)?);
     changes::commit(
         context,

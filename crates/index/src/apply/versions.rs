@@ -12,7 +12,7 @@ use crate::records::{
     AclRecord, Attachments, BucketPhase, BucketRecord, Usage, VersionAccess, VersionBody, VersionRecord,
     version_id,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{Placed, load_number, newest};
 use esker_types::{Sequence, VersioningState};
 
@@ -26,8 +26,8 @@ pub(super) struct NewVersion {
 
 /// Adds a version as the bucket's state says; where that is the null version, the older one goes in the same step.
 /// Saves the bucket.
-pub(super) fn add<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn add(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     permission: Addition,
@@ -63,8 +63,8 @@ pub(super) fn add<R: Rows + ?Sized>(
 }
 
 /// Adds a version to a filling bucket or mirror, at any free place among its key's. Saves the bucket.
-pub(super) fn insert<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn insert(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     (sequence, record): Placed,
@@ -92,8 +92,8 @@ pub(super) fn insert<R: Rows + ?Sized>(
 }
 
 /// Counts an imported version in the hour of its date, for timelines (import 17).
-fn count_imported<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn count_imported(
+    context: &mut Context<'_>,
     target: &Target,
     sequence: Sequence,
     by: i64,
@@ -107,8 +107,8 @@ fn count_imported<R: Rows + ?Sized>(
 }
 
 /// Gives a version its attachments, and writes its rows. Returns what it is.
-fn put_row<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn put_row(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     (sequence, mut record): Placed,
@@ -141,8 +141,8 @@ fn put_row<R: Rows + ?Sized>(
 }
 
 /// What a key's current object counts for being current. It is looked for before its rows are touched.
-fn of_current<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn of_current(
+    context: &Context<'_>,
     bucket: &BucketRecord,
     target: &Target,
     replaced: Option<&Removal>,
@@ -161,8 +161,8 @@ fn of_current<R: Rows + ?Sized>(
 
 /// Removes versions of a key for good, in this order. Each removal takes a place in the bucket's, unless that is filling.
 /// Saves the bucket.
-pub(super) fn remove<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn remove(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     permissions: Vec<Removal>,
@@ -196,8 +196,8 @@ pub(super) fn remove<R: Rows + ?Sized>(
 }
 
 /// Removes a version's rows, and its hold on its data unless a snapshot or a mirror may need it. Returns what it was.
-fn take_row<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn take_row(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     permission: Removal,
@@ -227,8 +227,8 @@ fn take_row<R: Rows + ?Sized>(
 }
 
 /// Says whether the key's newest version is an object. Returns whether it was one before.
-fn set_live<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn set_live(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     is_live: bool,

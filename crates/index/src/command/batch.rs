@@ -48,7 +48,7 @@ impl Payload for CreateBatchJob {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         batch::create(context, self)
     }
 
@@ -148,7 +148,7 @@ impl Payload for ChangeBatchJob {
         Ok(ChangeBatchJob { id, change })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         batch::change(context, self)
     }
 

@@ -91,7 +91,7 @@ impl Payload for CreateBucket {
         read_origin_field(tag, r).map(|origin| self.origin = Some(origin))
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::create(context, self)
     }
 }
@@ -154,7 +154,7 @@ impl Payload for OpenBucket {
         read_origin_field(tag, r).map(|origin| self.origin = Some(origin))
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::open(context, self)
     }
 }
@@ -180,7 +180,7 @@ impl Payload for ActivateBucket {
         Ok(ActivateBucket { name: read_name(r)?, bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::activate(context, self)
     }
 }
@@ -204,7 +204,7 @@ impl Payload for SealBucket {
         Ok(SealBucket { bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::seal(context, self.bucket)
     }
 }
@@ -230,7 +230,7 @@ impl Payload for RemoveBucket {
         Ok(RemoveBucket { name: read_name(r)?, bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::remove(context, self)
     }
 }
@@ -254,7 +254,7 @@ impl Payload for PurgeBucket {
         Ok(PurgeBucket { bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::purge(context, self.bucket)
     }
 }
@@ -295,7 +295,7 @@ impl Payload for PutVersioning {
         self.mfa_delete.is_some()
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::put_versioning(context, self)
     }
 }
@@ -346,7 +346,7 @@ impl Payload for PutBucketSetting {
         self.known.is_some()
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::put_setting(context, self)
     }
 
@@ -382,7 +382,7 @@ impl Payload for PutBucketLock {
         Ok(PutBucketLock { bucket, lock: BucketLock { default: read_default_retention(r)? } })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         locks::put_bucket_lock(context, self)
     }
 

@@ -4,7 +4,6 @@ use super::family::Payload;
 use super::{ClusterCommand, CommandBody};
 use crate::apply::{Applied, Context, clock};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::rows::Rows;
 use esker_types::{FormatLevel, Timestamp};
 
 /// Proposed only by metadata nodes, when [`GroupClock`](crate::clock::GroupClock) says that it is due.
@@ -53,7 +52,7 @@ impl Payload for AdjustTime {
         }
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         clock::adjust(context, *self)
     }
 

@@ -43,7 +43,7 @@ impl Payload for RegisterNode {
         Ok(RegisterNode { node: NodeId(r.u64()?), info: read_node_info(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         nodes::register(context, self)
     }
 }
@@ -71,7 +71,7 @@ impl Payload for SetNodeState {
         Ok(SetNodeState { node: NodeId(r.u64()?), state: read_node_state(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         nodes::set_state(context, self)
     }
 }
@@ -96,7 +96,7 @@ impl Payload for SetClusterSettings {
         Ok(SetClusterSettings { settings: read_settings(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         cluster::set_settings(context, self.settings)
     }
 }
@@ -121,7 +121,7 @@ impl Payload for CreatePlacement {
         Ok(CreatePlacement { sets: r.list(read_nodes)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::create(context, &self.sets)
     }
 }
@@ -161,7 +161,7 @@ impl Payload for SplitPlacement {
         Ok(SplitPlacement { from: r.u16()?, to: r.u16()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::split(context, *self)
     }
 
@@ -197,7 +197,7 @@ impl Payload for MovePlacement {
         Ok(MovePlacement { moves })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::start_moves(context, &self.moves)
     }
 }
@@ -234,7 +234,7 @@ impl Payload for PlacementProgress {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::progress(context, self)
     }
 }
@@ -261,7 +261,7 @@ impl Payload for RaiseLevel {
         Ok(RaiseLevel { level: r.level_number()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         cluster::raise_level(context, self.level)
     }
 }

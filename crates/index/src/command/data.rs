@@ -35,7 +35,7 @@ impl Payload for Discard {
         Ok(Discard { data: r.list(|r| Ok((read_data(r)?, r.u64()?)))? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::discard(context, &self.data)
     }
 
@@ -63,7 +63,7 @@ impl Payload for Condemn {
         Ok(Condemn { data: r.list(read_data)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::condemn(context, &self.data)
     }
 }
@@ -90,7 +90,7 @@ impl Payload for Reclaim {
         Ok(Reclaim { entry: r.u64()?, reclaimed: r.u32()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::reclaim(context, &[ReclaimStep { entry: self.entry, reclaimed: self.reclaimed }])
     }
 }
@@ -115,7 +115,7 @@ impl Payload for ReclaimSteps {
         Ok(ReclaimSteps { steps: read_steps(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::reclaim(context, &self.steps)
     }
 }
@@ -143,7 +143,7 @@ impl Payload for DeferDeletions {
         Ok(DeferDeletions { steps: read_steps(r)?, node: NodeId(r.u64()?), data: r.list(read_data)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         deletions::defer(context, self)
     }
 
@@ -173,7 +173,7 @@ impl Payload for ForgetDeletions {
         Ok(ForgetDeletions { node: NodeId(r.u64()?), data: r.list(read_data)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         deletions::forget(context, self)
     }
 
@@ -203,7 +203,7 @@ impl Payload for Repaired {
         Ok(Repaired { node: NodeId(r.u64()?), data: r.list(read_data)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         repairs::repaired(context, self)
     }
 }
@@ -227,7 +227,7 @@ impl Payload for ForgetRepairs {
         Ok(ForgetRepairs { node: NodeId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         repairs::forget(context, self.node)
     }
 }
@@ -258,7 +258,7 @@ impl Payload for HoldGarbage {
         Ok(HoldGarbage { holder: r.u64()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         holds::hold(context, self.holder)
     }
 
@@ -286,7 +286,7 @@ impl Payload for ReleaseGarbage {
         Ok(ReleaseGarbage { holder: r.u64()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         holds::release(context, self.holder)
     }
 
@@ -314,7 +314,7 @@ impl Payload for RenewGarbageHold {
         Ok(RenewGarbageHold { holder: r.u64()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         holds::renew(context, self.holder)
     }
 
@@ -350,7 +350,7 @@ impl Payload for RecordLoss {
         Ok(RecordLoss { state: LossState::read(r)?, blobs: read_blobs(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         losses::record(context, self)
     }
 

@@ -52,7 +52,7 @@ impl Payload for PutNotifications {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         deliveries::configure(context, self)
     }
 
@@ -111,7 +111,7 @@ impl Payload for PutReplication {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         replication::configure(context, self)
     }
 
@@ -288,7 +288,7 @@ impl Payload for ChangeDelivery {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         deliveries::change(context, self)
     }
 

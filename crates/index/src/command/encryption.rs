@@ -80,7 +80,7 @@ impl Payload for Rewrap {
         Ok(Rewrap { envelopes })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         encryption::rewrap(context, self)
     }
 
@@ -143,7 +143,7 @@ impl Payload for EncryptVersion {
         }
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         encryption::encrypt_version(context, self)
     }
 

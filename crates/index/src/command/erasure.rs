@@ -55,7 +55,7 @@ impl Payload for SetErasure {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         erasure::set(context, self)
     }
 
@@ -91,7 +91,7 @@ impl Payload for PutReport {
         Ok(PutReport { source: ReportSource::read(r)?, figures: read_figures(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         erasure::put_report(context, self)
     }
 
@@ -124,7 +124,7 @@ impl Payload for BanShards {
         Ok(BanShards { node: NodeId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         stripes::ban(context, self.node)
     }
 

@@ -69,7 +69,7 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
     }
 
     /// Does what it says.
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied;
+    fn apply(&self, context: &mut Context<'_>) -> Applied;
 
     /// [`ADDS_DATA`](Payload::ADDS_DATA), for kinds of which that depends on what they carry.
     fn adds_data(&self) -> bool {
@@ -101,7 +101,7 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
 }
 
 /// Applies a command where it belongs.
-pub(super) fn run<P: Payload, R: Rows + ?Sized>(payload: &P, context: &mut Context<'_, R>) -> Applied {
+pub(super) fn run<P: Payload>(payload: &P, context: &mut Context<'_>) -> Applied {
     if P::SCOPE == Scope::DirectoryGroup && context.group_id != GroupId::DIRECTORY {
         refuse!(Refusal::Malformed);
     }
@@ -172,7 +172,7 @@ macro_rules! family {
                 }
             }
 
-            pub(super) fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+            pub(super) fn apply(&self, context: &mut Context<'_>) -> Applied {
                 match self {
                     $($family::$payload(payload) => $crate::command::family::run(payload, context),)+
                 }

@@ -80,7 +80,7 @@ impl Payload for ChangeReader {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         readers::change(context, self)
     }
 
@@ -111,7 +111,7 @@ impl Payload for LeaseFeed {
         Ok(LeaseFeed { bucket: BucketId(r.u64()?), seconds: r.u32()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         feed::lease(context, self)
     }
 
@@ -147,7 +147,7 @@ impl Payload for TrimFeed {
         Ok(TrimFeed { bucket: BucketId(r.u64()?), keep_seconds: r.u32()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         feed::trim(context, self)
     }
 

@@ -44,7 +44,7 @@ impl Payload for StartFork {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         forks::start(context, self)
     }
 
@@ -101,7 +101,7 @@ impl Payload for ShareVersions {
         Ok(ShareVersions { bucket, versions, author: r.option(Reader::text)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         forks::share(context, self)
     }
 
@@ -130,7 +130,7 @@ impl Payload for DiscardFork {
         Ok(DiscardFork { bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         forks::discard(context, self.bucket)
     }
 

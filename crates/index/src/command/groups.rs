@@ -29,7 +29,7 @@ impl Payload for SetGroupCount {
         Ok(SetGroupCount { count: GroupCount::read(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         groups::set_count(context, self.count)
     }
 
@@ -99,7 +99,7 @@ impl Payload for ChangeGroup {
         Ok(ChangeGroup { group, epoch, change })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         groups::change(context, self)
     }
 
@@ -153,7 +153,7 @@ impl Payload for AssignBucket {
         Ok(AssignBucket { name, to })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         groups::assign(context, self)
     }
 

@@ -150,9 +150,9 @@ impl Guard {
 }
 
 /// Evaluates the guards in order, and then applies the command.
-fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], command: &CommandBody) -> Applied {
+fn apply(context: &mut Context<'_>, guards: &[Guard], command: &CommandBody) -> Applied {
     let Some((guard, rest)) = guards.split_first() else { return command.apply(context) };
-    let next = |context: &mut Context<'_, R>| apply(context, rest, command);
+    let next = |context: &mut Context<'_>| apply(context, rest, command);
     match guard {
         Guard::WithoutTraces => context.traces = Traces::Omitted,
         // The task's progress would overwrite what such a command did to its job.
@@ -287,7 +287,7 @@ impl Guarded {
         self.command.write(w);
     }
 
-    pub(super) fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    pub(super) fn apply(&self, context: &mut Context<'_>) -> Applied {
         apply(context, &self.guards, &self.command)
     }
 

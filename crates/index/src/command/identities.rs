@@ -43,7 +43,7 @@ impl Payload for ChangeIdentities {
         Ok(ChangeIdentities { known: r.u64()?, changes: read_changes(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         identities::change(context, self)
     }
 

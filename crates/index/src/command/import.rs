@@ -132,7 +132,7 @@ impl Payload for WriteVersion {
         }
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         import::write_version(context, self)
     }
 
@@ -165,7 +165,7 @@ impl Payload for FinishFilling {
         Ok(FinishFilling { bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         import::finish(context, self.bucket)
     }
 

@@ -115,7 +115,7 @@ impl Payload for StartJob {
         }
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         jobs::start(context, self)
     }
 
@@ -159,7 +159,7 @@ impl Payload for ChangeJob {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         match self {
             ChangeJob::Step(step) => jobs::step(context, step, |_| done()),
             ChangeJob::Renew(job) => jobs::renew(context, *job),

@@ -34,7 +34,7 @@ impl Payload for PutLifecycleWalk {
         Ok(PutLifecycleWalk { bucket: BucketId(r.u64()?), walk: LifecycleWalk::read(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         lifecycle::put_walk(context, self)
     }
 

@@ -54,7 +54,7 @@ impl Payload for StartMirror {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         mirrors::start(context, self)
     }
 
@@ -206,7 +206,7 @@ impl Payload for ChangeMirror {
         Ok(ChangeMirror { bucket, change })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         mirrors::change(context, self)
     }
 
@@ -310,7 +310,7 @@ impl Payload for AdvanceMirror {
         Ok(AdvanceMirror { bucket, claim, step })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         steps::advance(context, self)
     }
 

@@ -238,7 +238,7 @@ impl CommandBody {
         each_family!(self, command => command.new_data(), guarded => guarded.command.new_data())
     }
 
-    pub(crate) fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    pub(crate) fn apply(&self, context: &mut Context<'_>) -> Applied {
         each_family!(self, command => command.apply(context), guarded => guarded.apply(context))
     }
 

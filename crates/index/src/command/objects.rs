@@ -119,7 +119,7 @@ impl Payload for PutObject {
         }
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         objects::put(context, self)
     }
 
@@ -241,7 +241,7 @@ impl Payload for CopyObject {
         }
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         objects::copy(context, self)
     }
 }
@@ -302,7 +302,7 @@ impl Payload for DeleteObject {
         self.author.is_some() || self.governance != Governance::Respected
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         objects::delete(context, self)
     }
 }

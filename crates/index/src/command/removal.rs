@@ -109,7 +109,7 @@ impl Payload for RemoveVersions {
         Ok(RemoveVersions { bucket, keys })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         removals::remove(context, self)
     }
 
@@ -145,7 +145,7 @@ impl Payload for ExpireObjects {
         Ok(ExpireObjects { bucket, objects, entropy })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         removals::expire(context, self)
     }
 

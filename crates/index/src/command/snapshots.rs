@@ -142,7 +142,7 @@ impl Payload for ChangeSnapshots {
         Ok(ChangeSnapshots { bucket, change })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         snapshots::change(context, self)
     }
 
@@ -179,7 +179,7 @@ impl Payload for ReleaseKept {
         Ok(ReleaseKept { bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         kept::release(context, self.bucket)
     }
 

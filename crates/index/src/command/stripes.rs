@@ -123,7 +123,7 @@ impl Payload for SetStripes {
         Ok(SetStripes { changes })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         stripes::set(context, self)
     }
 
@@ -164,7 +164,7 @@ impl Payload for StageStripes {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         staging::stage(context, self)
     }
 
@@ -202,7 +202,7 @@ impl Payload for DiscardStaged {
         Ok(DiscardStaged { data: r.list(|r| r.array().map(DataId::from_bytes))?, before: r.time()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         staging::discard_abandoned(context, self)
     }
 
@@ -238,7 +238,7 @@ impl Payload for DropStripes {
         Ok(DropStripes { steps, from: r.option(read_blob)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         stripes::drop_garbage(context, self)
     }
 

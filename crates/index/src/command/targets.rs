@@ -92,7 +92,7 @@ impl Payload for ChangeTarget {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         targets::change(context, self)
     }
 
@@ -176,7 +176,7 @@ impl Payload for ChangeQueue {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         queues::change(context, self)
     }
 
@@ -204,7 +204,7 @@ impl Payload for SweepQueues {
         Ok(SweepQueues)
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         queues::sweep(context)
     }
 

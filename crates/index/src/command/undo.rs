@@ -63,7 +63,7 @@ impl Payload for UndoKeys {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         undo::apply(context, self)
     }
 

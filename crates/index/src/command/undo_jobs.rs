@@ -79,7 +79,7 @@ impl Payload for StartUndo {
         Ok(StartUndo { bucket: BucketId(r.u64()?), spec: UndoSpec::read(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         undo_jobs::start(context, self)
     }
 
@@ -110,7 +110,7 @@ impl Payload for UndoBatch {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         undo_jobs::batch(context, self)
     }
 
@@ -140,7 +140,7 @@ impl Payload for SetUndoState {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         undo_jobs::set_state(context, self)
     }
 
@@ -170,7 +170,7 @@ impl Payload for PutHistory {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         past::put_history(context, self)
     }
 

@@ -99,7 +99,7 @@ impl Payload for CreateUpload {
         }
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         uploads::create(context, self)
     }
 
@@ -191,7 +191,7 @@ impl Payload for PutPart {
         read_stripes_field(self.data.as_mut(), tag, r)
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         uploads::put_part(context, self)
     }
 
@@ -256,7 +256,7 @@ impl Payload for CompleteUpload {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         uploads::complete(context, self)
     }
 
@@ -289,7 +289,7 @@ impl Payload for AbortUpload {
         Ok(AbortUpload { target: Target::read(r)?, upload: read_upload(r)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         uploads::abort(context, self)
     }
 }

@@ -25,7 +25,7 @@ impl Payload for CountUsage {
         Ok(CountUsage { bucket: BucketId(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         count_usage::count(context, self)
     }
 
@@ -57,7 +57,7 @@ impl Payload for PutBucketQuota {
         Ok(PutBucketQuota { bucket: BucketId(r.u64()?), quota: r.option(Reader::u64)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         usage::put_quota(context, self)
     }
 
@@ -87,7 +87,7 @@ impl Payload for SampleUsage {
         Ok(SampleUsage { bucket: BucketId(r.u64()?), day: Timestamp(r.u64()?) })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         usage::sample(context, self)
     }
 
@@ -119,7 +119,7 @@ impl Payload for PutAccountQuota {
         Ok(PutAccountQuota { owner: r.text()?, quota: r.option(Reader::u64)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         account_quota::put(context, self)
     }
 
@@ -170,7 +170,7 @@ impl Payload for ShareQuotas {
         Ok(ShareQuotas { accounts: r.list(share)? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         account_quota::share(context, self)
     }
 

@@ -42,7 +42,7 @@ impl Payload for PutTags {
         Ok(PutTags { target: Target::read(r)?, version: r.option(read_version_id)?, tags: r.pairs()? })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         attachments::put_tags(context, self)
     }
 
@@ -87,7 +87,7 @@ impl Payload for PutRetention {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         locks::put_retention(context, self)
     }
 
@@ -124,7 +124,7 @@ impl Payload for PutLegalHold {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         locks::put_legal_hold(context, self)
     }
 
@@ -163,7 +163,7 @@ impl Payload for PutAcl {
         })
     }
 
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
         attachments::put_acl(context, self)
     }
 

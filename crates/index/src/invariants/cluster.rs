@@ -20,7 +20,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn read<R: ReadRows + ?Sized>(rows: &R) -> Result<Cluster, RowsError> {
+    pub(super) fn read(rows: &dyn ReadRows) -> Result<Cluster, RowsError> {
         let number = |row: &[u8]| Some(PlacementGroup(u16::from_be_bytes(row.get(1..)?.try_into().ok()?)));
         Ok(Cluster {
             topology: load(rows, &keys::topology())?.unwrap_or_default(),
@@ -88,9 +88,9 @@ impl Cluster {
     }
 
     /// The group's counters are what its rows say.
-    pub(super) fn counters_agree<R: ReadRows + ?Sized>(
+    pub(super) fn counters_agree(
         &self,
-        rows: &R,
+        rows: &dyn ReadRows,
         group: &GroupRecord,
         garbage: &BTreeMap<u64, GarbageRecord>,
     ) -> Result<(), String> {

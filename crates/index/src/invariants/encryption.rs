@@ -9,7 +9,7 @@ use esker_seal::Envelope;
 use std::collections::BTreeMap;
 
 /// Each version's envelope is that of its data, and each key's count is the number of envelopes that need it.
-pub(super) fn check<R: ReadRows + ?Sized>(state: &State, rows: &R) -> Result<(), String> {
+pub(super) fn check(state: &State, rows: &dyn ReadRows) -> Result<(), String> {
     let versions = || state.stored_versions();
     for object in versions().filter_map(VersionRecord::object).filter(|object| object.size > 0) {
         let Some(manifest) = object.manifest.and_then(|id| state.manifests.get(&id)) else { continue };

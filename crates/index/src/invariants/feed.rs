@@ -10,11 +10,7 @@ use esker_types::BucketId;
 
 /// An open feed has a change for each sequence after its start, with rising dates, and every active reader can continue. Other
 /// buckets have neither changes nor active readers.
-pub(super) fn check<R: ReadRows + ?Sized>(
-    rows: &R,
-    id: BucketId,
-    bucket: &BucketRecord,
-) -> Result<(), String> {
+pub(super) fn check(rows: &dyn ReadRows, id: BucketId, bucket: &BucketRecord) -> Result<(), String> {
     let text = |error: RowsError| error.to_string();
     let changes: Vec<(_, ChangeRecord)> =
         records_under(rows, &RowKind::Change.of_bucket(id), keys::split_change).map_err(text)?;

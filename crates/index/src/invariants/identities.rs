@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 /// The log has what it says; every identity was changed at a version that there was, and the log names that change if it
 /// reaches back so far.
-pub(super) fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
+pub(super) fn check(rows: &dyn ReadRows) -> Result<(), String> {
     let failed = |e: crate::rows::RowsError| e.to_string();
     let record: IdentitiesRecord =
         load(rows, &keys::identities_record()).map_err(failed)?.unwrap_or_default();

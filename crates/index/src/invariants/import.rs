@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The origin agrees with the bucket. An imported version's sequence is its date, and its id is unique within its key. Exactly
 /// the ids of versions and traces that need a row have one. A filling bucket has no past, and its hours count its versions.
-pub(super) fn check<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn check(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     record: &BucketRecord,
     versions: &KeyVersions,

@@ -6,7 +6,7 @@ use crate::records::JobRecord;
 use crate::rows::{ReadRows, RowsError};
 
 /// Each job has one row, of the kind that its state calls for. Their number is bounded, and an unfinished one has its bucket.
-pub(super) fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
+pub(super) fn check(rows: &dyn ReadRows) -> Result<(), String> {
     let text = |error: RowsError| error.to_string();
     let exists = |row: Vec<u8>| rows.get(&row).map(|value| value.is_some()).map_err(text);
     for (kind, most) in [(RowKind::Job, JobRecord::UNFINISHED_MAX), (RowKind::EndedJob, JobRecord::ENDED_MAX)]

@@ -9,7 +9,7 @@ use esker_types::{DataId, ManifestId};
 use std::collections::BTreeSet;
 
 /// No record outlives its data, and a lost manifest has no row. Returns the lost manifests.
-pub(super) fn check<R: ReadRows + ?Sized>(state: &State, rows: &R) -> Result<BTreeSet<ManifestId>, String> {
+pub(super) fn check(state: &State, rows: &dyn ReadRows) -> Result<BTreeSet<ManifestId>, String> {
     let is_held = |data: DataId| {
         let is_held = state.data.get(&data) == Some(&DataRecord::Held);
         ensure(is_held, || format!("data {data} is recorded as lost, but not held"))

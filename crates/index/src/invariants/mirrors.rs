@@ -7,11 +7,7 @@ use crate::rows::{ReadRows, RowsError};
 use esker_types::BucketId;
 
 /// The bucket's row has the role that its link gives it, and keeps removed versions for whoever needs them.
-pub(super) fn check<R: ReadRows + ?Sized>(
-    rows: &R,
-    id: BucketId,
-    bucket: &BucketRecord,
-) -> Result<(), String> {
+pub(super) fn check(rows: &dyn ReadRows, id: BucketId, bucket: &BucketRecord) -> Result<(), String> {
     let text = |error: RowsError| error.to_string();
     let record = mirrors::record(rows, id).map_err(text)?;
     let role = record.link.as_ref().map_or(Role::Primary, MirrorLink::role);

@@ -8,11 +8,7 @@ use esker_types::{BucketId, Sequence};
 use std::collections::BTreeSet;
 
 /// Each removal that is remembered has its traces under its key, and nothing else has any.
-pub(super) fn check<R: ReadRows + ?Sized>(
-    rows: &R,
-    bucket: BucketId,
-    record: &BucketRecord,
-) -> Result<(), String> {
+pub(super) fn check(rows: &dyn ReadRows, bucket: BucketId, record: &BucketRecord) -> Result<(), String> {
     if record.phase == BucketPhase::Sealed {
         // Its rows go little by little.
         return Ok(());

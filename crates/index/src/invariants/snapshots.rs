@@ -11,9 +11,9 @@ use std::collections::BTreeSet;
 
 /// Pins follow from snapshots and filling forks, and the queue from kept versions. The bucket's row counts both, and every kept
 /// version that was examined is shown somewhere.
-pub(super) fn check<R: ReadRows + ?Sized>(
+pub(super) fn check(
     state: &State,
-    rows: &R,
+    rows: &dyn ReadRows,
     bucket: BucketId,
     record: &BucketRecord,
 ) -> Result<(), String> {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 type Stripes = BTreeMap<BlobId, StripeRecord>;
 
-pub(super) fn check<R: ReadRows + ?Sized>(state: &State, rows: &R) -> Result<(), String> {
+pub(super) fn check(state: &State, rows: &dyn ReadRows) -> Result<(), String> {
     let stripes: Stripes = read(rows, RowKind::Stripe, keys::split_stripe)?;
     let ever_on = erasure(rows).map_err(|e| e.to_string())?.ever_on;
     let are_expected = ever_on && state.group.level >= FormatLevel::Five;
@@ -21,8 +21,8 @@ pub(super) fn check<R: ReadRows + ?Sized>(state: &State, rows: &R) -> Result<(),
     staged_data_is_listed(state, rows, &stripes)
 }
 
-fn read<K: Ord, T: Record, R: ReadRows + ?Sized>(
-    rows: &R,
+fn read<K: Ord, T: Record>(
+    rows: &dyn ReadRows,
     kind: RowKind,
     split: impl Fn(&[u8]) -> Option<K>,
 ) -> Result<BTreeMap<K, T>, String> {
@@ -57,7 +57,7 @@ fn shards_are_named_exactly_once(state: &State, stripes: &Stripes) -> Result<(),
 }
 
 /// The counters are what the stripes say.
-fn counters_agree<R: ReadRows + ?Sized>(rows: &R, stripes: &Stripes) -> Result<(), String> {
+fn counters_agree(rows: &dyn ReadRows, stripes: &Stripes) -> Result<(), String> {
     let mut expected: BTreeMap<Vec<u8>, Tally> = BTreeMap::new();
     for (row, bytes) in stripes.values().flat_map(keys::stripe_tallies) {
         expected.entry(row).or_default().add(bytes);
@@ -70,11 +70,7 @@ fn counters_agree<R: ReadRows + ?Sized>(rows: &R, stripes: &Stripes) -> Result<(
 }
 
 /// The list of staged data repeats the data's rows, and each has the stripes that it counts. A worker may have added more.
-fn staged_data_is_listed<R: ReadRows + ?Sized>(
-    state: &State,
-    rows: &R,
-    stripes: &Stripes,
-) -> Result<(), String> {
+fn staged_data_is_listed(state: &State, rows: &dyn ReadRows, stripes: &Stripes) -> Result<(), String> {
     let mut staged: BTreeMap<DataId, DataRecord> = BTreeMap::new();
     for (&data, record) in &state.data {
         let DataRecord::Staged { stripes: counted, .. } = *record else { continue };

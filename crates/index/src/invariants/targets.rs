@@ -9,7 +9,7 @@ use crate::store::{group_clock, records_under, rows_under};
 use esker_types::BucketId;
 
 /// Every message belongs to one queue, is counted there, lies within its bounds, and has one entry in the order of visibility.
-pub(super) fn check_queues<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
+pub(super) fn check_queues(rows: &dyn ReadRows) -> Result<(), String> {
     let text = |error: RowsError| error.to_string();
     let targets: Vec<(_, TargetRecord)> =
         records_under(rows, RowKind::Target.tag(), keys::split_target).map_err(text)?;
@@ -41,7 +41,7 @@ pub(super) fn check_queues<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String>
 }
 
 /// Rules and the readers of targets belong to deliveries. A delivery is ending exactly if it has no rules for new changes.
-pub(super) fn check_deliveries<R: ReadRows + ?Sized>(rows: &R, id: BucketId) -> Result<(), String> {
+pub(super) fn check_deliveries(rows: &dyn ReadRows, id: BucketId) -> Result<(), String> {
     let text = |error: RowsError| error.to_string();
     let deliveries = delivery::of_bucket(rows, id).map_err(text)?;
     for (target, DeliveryRecord { ends_at, replication, .. }) in &deliveries {

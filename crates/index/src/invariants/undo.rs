@@ -7,7 +7,7 @@ use crate::store::{records_under, undo_jobs};
 use esker_types::BucketId;
 
 /// Exactly the running jobs of an open bucket are marked, and each job counts what its journal says.
-pub(super) fn check<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<(), String> {
+pub(super) fn check(rows: &dyn ReadRows, bucket: BucketId) -> Result<(), String> {
     let text = |error: RowsError| error.to_string();
     for job in undo_jobs(rows, bucket).map_err(text)? {
         let is_marked = rows.get(&keys::running_undo(bucket, job.id)).map_err(text)?.is_some();

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 type ByPrefix = BTreeMap<Vec<u8>, Usage>;
 
 /// Each top-level prefix is counted in its own row or with the others, and the bucket has the sum.
-pub(super) fn check<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn check(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     record: &BucketRecord,
     versions: &KeyVersions,
@@ -70,8 +70,8 @@ pub(super) fn check<R: ReadRows + ?Sized>(
 }
 
 /// An account with a quota counts the bytes of its open buckets.
-pub(super) fn check_accounts<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn check_accounts(
+    rows: &dyn ReadRows,
     buckets: &BTreeMap<BucketId, BucketRecord>,
 ) -> Result<(), String> {
     for (row, value) in rows_under(rows, &keys::account_usage(""), usize::MAX).map_err(|e| e.to_string())? {

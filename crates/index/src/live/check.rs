@@ -6,15 +6,15 @@ use crate::rows::ReadRows;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-struct Check<'a, R: ReadRows + ?Sized> {
+struct Check<'a> {
     tree: &'a Tree,
-    rows: &'a R,
+    rows: &'a dyn ReadRows,
     prefix: &'a [u8],
     keys: u64,
     nodes: BTreeSet<Vec<u8>>,
 }
 
-pub(super) fn check<R: ReadRows + ?Sized>(tree: &Tree, rows: &R, prefix: &[u8]) -> Result<(), String> {
+pub(super) fn check(tree: &Tree, rows: &dyn ReadRows, prefix: &[u8]) -> Result<(), String> {
     let mut check = Check { tree, rows, prefix, keys: 0, nodes: BTreeSet::new() };
     if let Some(root) = tree.root {
         if root.level > LEVEL_MAX {
@@ -28,7 +28,7 @@ pub(super) fn check<R: ReadRows + ?Sized>(tree: &Tree, rows: &R, prefix: &[u8]) 
     check.no_other_rows()
 }
 
-impl<R: ReadRows + ?Sized> Check<'_, R> {
+impl Check<'_> {
     /// Checks the node and all below it; its keys must be in `lower..upper`, where no `upper` means that it
     /// is the last of its level.
     fn node(&mut self, number: u64, level: u8, lower: &[u8], upper: Option<&[u8]>) -> Result<(), String> {

@@ -33,9 +33,9 @@ enum Underfull {
 
 impl Path {
     /// `None` if the tree is empty.
-    pub(super) fn find<R: ReadRows + ?Sized>(
+    pub(super) fn find(
         tree: &Tree,
-        rows: &R,
+        rows: &dyn ReadRows,
         prefix: &[u8],
         key: &[u8],
     ) -> Result<Option<Path>, RowsError> {
@@ -57,9 +57,9 @@ impl Path {
     }
 }
 
-pub(super) fn insert<R: Rows + ?Sized>(
+pub(super) fn insert(
     tree: &mut Tree,
-    rows: &mut R,
+    rows: &mut dyn Rows,
     prefix: &[u8],
     key: &[u8],
 ) -> Result<bool, RowsError> {
@@ -89,9 +89,9 @@ pub(super) fn insert<R: Rows + ?Sized>(
     Ok(true)
 }
 
-pub(super) fn remove<R: Rows + ?Sized>(
+pub(super) fn remove(
     tree: &mut Tree,
-    rows: &mut R,
+    rows: &mut dyn Rows,
     prefix: &[u8],
     key: &[u8],
 ) -> Result<bool, RowsError> {
@@ -128,15 +128,15 @@ fn cut_after_insert(index: usize, count: usize, above: &[Branch]) -> Cut {
 }
 
 /// The way up after a change.
-struct Climb<'a, R: Rows + ?Sized> {
+struct Climb<'a> {
     tree: &'a mut Tree,
-    rows: &'a mut R,
+    rows: &'a mut dyn Rows,
     prefix: &'a [u8],
     branches: Vec<Branch>,
     underfull: Underfull,
 }
 
-impl<R: Rows + ?Sized> Climb<'_, R> {
+impl Climb<'_> {
     /// Writes a changed node, and its parents as far as they change with it. `cut` is for the case that the
     /// node is too full.
     fn settle(&mut self, mut number: u64, mut node: Node, mut cut: Cut) -> Result<(), RowsError> {

@@ -67,32 +67,17 @@ impl Tree {
     ///
     /// # Panics
     /// If the key is longer than [`esker_types::limits::KEY_BYTES_MAX`].
-    pub fn insert<R: Rows + ?Sized>(
-        &mut self,
-        rows: &mut R,
-        prefix: &[u8],
-        key: &[u8],
-    ) -> Result<bool, RowsError> {
+    pub fn insert(&mut self, rows: &mut dyn Rows, prefix: &[u8], key: &[u8]) -> Result<bool, RowsError> {
         edit::insert(self, rows, prefix, key)
     }
 
     /// Removes a key. `false`: it was not there, and nothing was written.
-    pub fn remove<R: Rows + ?Sized>(
-        &mut self,
-        rows: &mut R,
-        prefix: &[u8],
-        key: &[u8],
-    ) -> Result<bool, RowsError> {
+    pub fn remove(&mut self, rows: &mut dyn Rows, prefix: &[u8], key: &[u8]) -> Result<bool, RowsError> {
         edit::remove(self, rows, prefix, key)
     }
 
     /// Whether the key is there.
-    pub fn contains<R: ReadRows + ?Sized>(
-        &self,
-        rows: &R,
-        prefix: &[u8],
-        key: &[u8],
-    ) -> Result<bool, RowsError> {
+    pub fn contains(&self, rows: &dyn ReadRows, prefix: &[u8], key: &[u8]) -> Result<bool, RowsError> {
         let Some(path) = edit::Path::find(self, rows, prefix, key)? else { return Ok(false) };
         Ok(path.position.exact)
     }
@@ -100,9 +85,9 @@ impl Tree {
     /// Visits the keys from `start` on in ascending order, until `visit` says stop.
     ///
     /// Reads one row per leaf visited, and at most one per level for each jump.
-    pub fn walk<R: ReadRows + ?Sized>(
+    pub fn walk(
         &self,
-        rows: &R,
+        rows: &dyn ReadRows,
         prefix: &[u8],
         start: Bound<&[u8]>,
         visit: &mut dyn FnMut(&[u8]) -> Step,
@@ -112,7 +97,7 @@ impl Tree {
 
     /// Checks every structural invariant: order, separators, fill, one depth, the count, canonical encoding,
     /// and that the rows under `prefix` are this tree's nodes and nothing else. Reads the whole tree.
-    pub fn check<R: ReadRows + ?Sized>(&self, rows: &R, prefix: &[u8]) -> Result<(), String> {
+    pub fn check(&self, rows: &dyn ReadRows, prefix: &[u8]) -> Result<(), String> {
         check::check(self, rows, prefix)
     }
 
@@ -152,7 +137,7 @@ fn row_key(prefix: &[u8], number: u64) -> Vec<u8> {
 }
 
 /// A node's row, which must exist.
-fn fetch<R: ReadRows + ?Sized>(rows: &R, prefix: &[u8], number: u64) -> Result<(Vec<u8>, Bytes), RowsError> {
+fn fetch(rows: &dyn ReadRows, prefix: &[u8], number: u64) -> Result<(Vec<u8>, Bytes), RowsError> {
     let key = row_key(prefix, number);
     match rows.get(&key)? {
         Some(raw) => Ok((key, raw)),

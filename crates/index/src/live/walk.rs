@@ -21,16 +21,16 @@ pub enum Step {
 
 /// The branches on the way to the leaf visited, kept so that a step to the next leaf, or a jump within the
 /// same branch, does not read them again.
-struct Walk<'a, R: ReadRows + ?Sized> {
+struct Walk<'a> {
     tree: &'a Tree,
-    rows: &'a R,
+    rows: &'a dyn ReadRows,
     prefix: &'a [u8],
     path: Vec<(u64, Raw)>,
 }
 
-pub(super) fn walk<R: ReadRows + ?Sized>(
+pub(super) fn walk(
     tree: &Tree,
-    rows: &R,
+    rows: &dyn ReadRows,
     prefix: &[u8],
     start: Bound<&[u8]>,
     visit: &mut dyn FnMut(&[u8]) -> Step,
@@ -61,7 +61,7 @@ struct Found {
     end: Option<Bytes>,
 }
 
-impl<R: ReadRows + ?Sized> Walk<'_, R> {
+impl Walk<'_> {
     /// The leaf where `target` belongs. Each separator found is above `target`, so a walk from separator to
     /// separator ends.
     fn descend(&mut self, target: &[u8]) -> Result<Option<Found>, RowsError> {

@@ -8,8 +8,8 @@ use esker_types::{BucketId, Sequence, Timestamp, VersioningState};
 use std::ops::ControlFlow;
 
 /// The last change that is dated before this second.
-pub(crate) fn at_time<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn at_time(
+    rows: &dyn ReadRows,
     id: BucketId,
     bucket: &BucketRecord,
     second: u64,
@@ -31,8 +31,8 @@ pub(crate) fn at_time<R: ReadRows + ?Sized>(
 }
 
 /// Where a bucket's past begins; none if it never kept versions or is filling, or the group keeps no pasts yet.
-pub(crate) fn begins<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn begins(
+    rows: &dyn ReadRows,
     id: BucketId,
     bucket: &BucketRecord,
 ) -> Result<Option<PastRecord>, RowsError> {

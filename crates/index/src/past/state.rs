@@ -75,8 +75,8 @@ pub(crate) struct KeyAt {
 pub(crate) type Placed = (Sequence, Bytes);
 
 /// What a key held as of `at`. `None`: no row says anything of it, so it held nothing.
-pub(crate) fn state<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn state(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     at: Sequence,
@@ -94,8 +94,8 @@ pub(crate) fn state<R: ReadRows + ?Sized>(
 }
 
 /// The current version of a key at a pinned sequence (snapshots 8).
-pub(crate) fn pinned_state<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn pinned_state(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     at: Sequence,
@@ -113,8 +113,8 @@ pub(crate) fn pinned_state<R: ReadRows + ?Sized>(
 }
 
 /// The same, given the key's newest rows of both kinds at or below the sequence.
-pub(super) fn resolve_pinned<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn resolve_pinned(
+    rows: &dyn ReadRows,
     (bucket, key): (BucketId, &[u8]),
     at: Sequence,
     version: Option<Placed>,
@@ -134,8 +134,8 @@ pub(super) fn resolve_pinned<R: ReadRows + ?Sized>(
 }
 
 /// A version that traces call gone, with its data if it is kept for a snapshot (snapshots 10).
-pub(crate) fn or_kept<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn or_kept(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     (made, version): (Sequence, Version),
@@ -147,8 +147,8 @@ pub(crate) fn or_kept<R: ReadRows + ?Sized>(
 
 /// The newest version of a key that was made before a moment and is still there. It needs no rows of the past, so it also
 /// works for moments that have been forgotten, or are older than these rows.
-pub(crate) fn last_present<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn last_present(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     moment: Moment,
@@ -179,7 +179,7 @@ pub(crate) fn last_present<R: ReadRows + ?Sized>(
     Ok(best)
 }
 
-fn first<R: ReadRows + ?Sized>(rows: &R, start: &[u8], end: &[u8]) -> Result<Option<Placed>, RowsError> {
+fn first(rows: &dyn ReadRows, start: &[u8], end: &[u8]) -> Result<Option<Placed>, RowsError> {
     let mut found = None;
     rows.scan(start, end, &mut |row, value| {
         found = Some((row.to_vec(), value.clone()));
@@ -191,8 +191,8 @@ fn first<R: ReadRows + ?Sized>(rows: &R, start: &[u8], end: &[u8]) -> Result<Opt
 }
 
 /// What a key held, given its newest rows of both kinds.
-pub(super) fn resolve<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn resolve(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     version: Option<Placed>,
@@ -220,8 +220,8 @@ fn decode<T: Record>(row: &[u8], value: Bytes) -> Result<T, RowsError> {
 }
 
 /// The version that a sequence made.
-fn made_by<R: ReadRows + ?Sized>(
-    rows: &R,
+fn made_by(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     key: &[u8],
     sequence: Sequence,

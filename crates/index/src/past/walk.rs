@@ -48,8 +48,8 @@ struct Stream {
 }
 
 /// A walk through the keys as of one sequence.
-pub(crate) struct Walk<'a, R: ReadRows + ?Sized> {
-    rows: &'a R,
+pub(crate) struct Walk<'a> {
+    rows: &'a dyn ReadRows,
     bucket: BucketId,
     at: Sequence,
     basis: Basis,
@@ -97,12 +97,7 @@ impl Stream {
     }
 
     /// Reads on. Returns how many keys it looked at.
-    fn read<R: ReadRows + ?Sized>(
-        &mut self,
-        rows: &R,
-        bucket: BucketId,
-        at: Sequence,
-    ) -> Result<usize, RowsError> {
+    fn read(&mut self, rows: &dyn ReadRows, bucket: BucketId, at: Sequence) -> Result<usize, RowsError> {
         let Kind { of_key, row: row_of, .. } = self.kind;
         let (mut keys_seen, mut is_found, mut steps) = (0, false, 0);
         while let Some(start) = self.next.take() {
@@ -147,17 +142,17 @@ impl Stream {
     }
 }
 
-impl<'a, R: ReadRows + ?Sized> Walk<'a, R> {
+impl<'a> Walk<'a> {
     /// A walk as of `at` through the keys that begin with `prefix` and are not below `start`. It looks at no more than
     /// `strength` keys, and some that it read ahead.
     pub(crate) fn new(
-        rows: &'a R,
+        rows: &'a dyn ReadRows,
         bucket: BucketId,
         (at, basis): (Sequence, Basis),
         prefix: &[u8],
         start: &[u8],
         strength: usize,
-    ) -> Walk<'a, R> {
+    ) -> Walk<'a> {
         let mut streams = [VERSIONS, TRACES, KEPT].map(|kind| Stream::new(kind, bucket, prefix, start));
         streams[if basis == Basis::Traces { 2 } else { 1 }].next = None;
         Walk { rows, bucket, at, basis, streams, strength }

@@ -27,7 +27,7 @@ impl QuerySpec for GetBatchJob {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Box<(BatchJob, BatchDefinition)>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         Ok(job(rows, self.id)?.zip(load(rows, &keys::batch_definition(self.id))?).map(Box::new))
     }
 }
@@ -58,7 +58,7 @@ impl QuerySpec for ListBatchJobs {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Vec<BatchJob>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let end = keys::prefix_end(&keys::batch_jobs(self.from.account));
         collect(rows, &keys::batch_job(self.from), &end, self.limit, &mut |row, value| {
             let job: BatchJob = decode(row, value.clone())?;
@@ -83,7 +83,7 @@ impl QuerySpec for ListDueBatchJobs {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Vec<BatchJob>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let (start, end) = (keys::batch_queue_from(Timestamp(0)), keys::batch_queue_from(self.now));
         let ids = collect(rows, &start, &end, self.limit, &mut |row, id| decode(row, id.clone()).map(Some))?;
         ids.into_iter().filter_map(|id| job(rows, id).transpose()).collect()
@@ -109,19 +109,19 @@ impl QuerySpec for ListBatchFailures {
     /// None once the job has ended, since their rows are then removed.
     type Answer = Option<Vec<(u64, BatchFailure)>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let open = job(rows, self.id)?.filter(|job| !job.status.is_final());
         open.map(|_| failures(rows, self.id, self.from, self.limit)).transpose()
     }
 }
 
-fn job<R: ReadRows + ?Sized>(rows: &R, id: BatchId) -> Result<Option<BatchJob>, RowsError> {
+fn job(rows: &dyn ReadRows, id: BatchId) -> Result<Option<BatchJob>, RowsError> {
     load(rows, &keys::batch_job(id))
 }
 
 /// Up to `limit` of a job's failed tasks, from task `from` on.
-pub(crate) fn failures<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(crate) fn failures(
+    rows: &dyn ReadRows,
     id: BatchId,
     from: u64,
     limit: usize,

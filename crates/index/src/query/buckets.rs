@@ -30,7 +30,7 @@ impl QuerySpec for GetDirectoryEntry {
     /// None if the name is free. Entries in state `Creating` are included.
     type Answer = Option<DirectoryEntry>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         load(rows, &keys::directory(self.name.as_str()))
     }
 }
@@ -51,7 +51,7 @@ impl QuerySpec for ListDirectory {
     const NUMBER: u8 = 2;
     type Answer = DirectoryPage;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { ref prefix, ref after, limit } = *self;
         let first = keys::directory(prefix);
         let end = keys::prefix_end(&first);
@@ -71,7 +71,7 @@ impl QuerySpec for ListDirectory {
 }
 
 /// Whether the directory has a name of this owner, in any state.
-pub(crate) fn owns_bucket<R: ReadRows + ?Sized>(rows: &R, owner: &str) -> Result<bool, RowsError> {
+pub(crate) fn owns_bucket(rows: &dyn ReadRows, owner: &str) -> Result<bool, RowsError> {
     let start = keys::directory("");
     let own = collect(rows, &start, &keys::prefix_end(&start), 1, &mut |row, value| {
         Ok((decode::<DirectoryEntry>(row, value.clone())?.owner == owner).then_some(()))
@@ -108,7 +108,7 @@ impl QuerySpec for GetBucket {
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<BucketSummary>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         Ok(open_bucket(rows, self.bucket)?.map(|record| BucketSummary {
             versioning: record.versioning,
             sequence: record.sequence,
@@ -188,7 +188,7 @@ impl QuerySpec for GetBucketSetting {
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<BucketSetting>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, kind } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let setting: Option<SettingRecord> = load(rows, &keys::bucket_setting(bucket, kind))?;
@@ -218,7 +218,7 @@ impl QuerySpec for ListUnfinished {
     const NUMBER: u8 = 11;
     type Answer = Vec<Unfinished>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let prefix = keys::directories();
         let mut found = collect(rows, &prefix, &keys::prefix_end(&prefix), self.limit, &mut |row, value| {
             let entry: DirectoryEntry = decode(row, value.clone())?;

@@ -20,7 +20,7 @@ impl QuerySpec for GetGroupClock {
     const IS_LOOKUP: bool = true;
     type Answer = GroupClock;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         group_clock(rows)
     }
 }

@@ -29,13 +29,13 @@ impl QuerySpec for GetTopology {
     /// None if there is no newer one.
     type Answer = Option<Topology>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let record: TopologyRecord = load(rows, &keys::topology())?.unwrap_or_default();
         if record.version <= self.newer_than {
             return Ok(None);
         }
         let mut nodes: Vec<(NodeId, NodeRecord)> = records_under(rows, &keys::nodes(), keys::split_node)?;
-        nodes.extend(records_under::<NodeRecord, _, _>(rows, &keys::removed_nodes(), keys::split_node)?);
+        nodes.extend(records_under::<NodeRecord, _>(rows, &keys::removed_nodes(), keys::split_node)?);
         nodes.sort_by_key(|(node, _)| *node);
         let placements: Vec<((), PlacementState)> = records_under(rows, &keys::placements(), |_| Some(()))?;
         Ok(Some(Topology {
@@ -61,11 +61,11 @@ impl QuerySpec for GetMoves {
     /// The current version, and the groups that have changed. None if the whole topology has to be read.
     type Answer = Option<(u64, Vec<PlacementState>)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let TopologyRecord { version, .. } = load(rows, &keys::topology())?.unwrap_or_default();
         let mut groups: BTreeSet<PlacementGroup> = BTreeSet::new();
         for before in self.since..version {
-            match load::<MovesRecord, _>(rows, &keys::moves(before + 1))? {
+            match load::<MovesRecord>(rows, &keys::moves(before + 1))? {
                 Some(record) if record.version == before + 1 => groups.extend(record.groups),
                 _ => return Ok(None),
             }
@@ -106,7 +106,7 @@ impl QuerySpec for ListRepairs {
     /// Data ids and their lengths in bytes.
     type Answer = Vec<(DataId, u64)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { node, after, limit } = *self;
         work_of_node(rows, &keys::node_repairs(node), after, limit)
     }
@@ -130,14 +130,14 @@ impl QuerySpec for ListDeletions {
     /// Data ids and their lengths in bytes.
     type Answer = Vec<(DataId, u64)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         work_of_node(rows, &keys::node_deletions(self.node), self.after, self.limit)
     }
 }
 
 /// A page of the rows whose keys are the prefix and a data id.
-fn work_of_node<R: ReadRows + ?Sized>(
-    rows: &R,
+fn work_of_node(
+    rows: &dyn ReadRows,
     prefix: &[u8],
     after: Option<DataId>,
     limit: usize,
@@ -160,7 +160,7 @@ impl QuerySpec for GetGroupSummary {
     const IS_LOOKUP: bool = true;
     type Answer = GroupSummary;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
         Ok(GroupSummary {
             time: group.time,
@@ -196,7 +196,7 @@ impl QuerySpec for CountEnvelopes {
     /// Names of keys, in order, with counts above 0.
     type Answer = Vec<(String, u64)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         envelope_counts(rows)
     }
 }

@@ -30,7 +30,7 @@ impl QuerySpec for ListCurrent {
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<CurrentPage>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let (bucket, filter, after, limit) = (self.bucket, &self.filter, self.after.as_deref(), self.limit);
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let mut page = CurrentPage::default();

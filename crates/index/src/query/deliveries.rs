@@ -51,7 +51,7 @@ impl QuerySpec for ReadDelivery {
     /// None if the delivery is gone, or can't continue from there.
     type Answer = Option<DeliveryPage>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let ReadDelivery { bucket: id, ref target, after, max, .. } = *self;
         let Some(record) = load(rows, &keys::delivery(id, target))? else { return Ok(None) };
         let bucket = delivery::bucket(rows, id)?;
@@ -119,7 +119,7 @@ impl QuerySpec for ListDeliveries {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<DeliveryStatus>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let (mut found, mut backlogs) = (Vec::new(), BTreeSet::new());
         let all: Vec<(_, DeliveryRecord)> =
             records_under(rows, RowKind::Delivery.tag(), keys::split_delivery)?;
@@ -188,7 +188,7 @@ impl QuerySpec for GetReplication {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<DestinationStatus>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let mut found = Vec::new();
         for (name, record) in delivery::of_bucket(rows, self.bucket)? {
             let Some((destination, progress)) = DeliveryRecord::split_name(&name).1.zip(record.replication)

@@ -40,7 +40,7 @@ impl QuerySpec for GetStripes {
     /// For each blob, in order; none if it is not coded.
     type Answer = Vec<Option<StripeRecord>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         self.blobs.iter().take(Self::BLOBS_MAX).map(|blob| load(rows, &keys::stripe(*blob))).collect()
     }
 
@@ -66,7 +66,7 @@ impl QuerySpec for ListStripes {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(BlobId, StripeRecord)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let prefix = self.data.map_or(RowKind::Stripe.tag().to_vec(), keys::data_stripes);
         let end = keys::prefix_end(&prefix);
         let after = self.after.map(|after| [keys::stripe(after), vec![0]].concat());
@@ -100,7 +100,7 @@ impl QuerySpec for FindStripes {
     /// For each shard, in order; none if no stripe names it.
     type Answer = Vec<Option<(BlobId, StripeRecord)>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let find = |shard: &DataId| {
             let Some(DataRecord::Shard(blob)) = load(rows, &keys::data(*shard))? else { return Ok(None) };
             // The repair of a corrupt index keeps the shards of a lost or stale row.
@@ -128,7 +128,7 @@ impl QuerySpec for ListStaged {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<DataId>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let prefix = RowKind::Staged.tag();
         let start = self.after.map_or(prefix.to_vec(), |after| [keys::staged(after), vec![0]].concat());
         collect(rows, &start, &keys::prefix_end(prefix), self.limit, &mut |row, value| match (
@@ -153,7 +153,7 @@ impl QuerySpec for GetErasure {
     /// With the version of the topology at the same moment.
     type Answer = (ErasureRecord, u64);
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let topology: TopologyRecord = load(rows, &keys::topology())?.unwrap_or_default();
         Ok((erasure(rows)?, topology.version))
     }
@@ -169,7 +169,7 @@ impl QuerySpec for GetErasureStatus {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = ErasureStatus;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         Ok(ErasureStatus {
             erasure: erasure(rows)?,
             nodes: records_under(rows, RowKind::NodeShards.tag(), keys::split_node_shards)?,

@@ -49,8 +49,8 @@ wire! { ChangePage { changes, next, is_end } }
 
 impl ChangePage {
     /// The page after a position that was checked.
-    pub(super) fn read<R: ReadRows + ?Sized>(
-        rows: &R,
+    pub(super) fn read(
+        rows: &dyn ReadRows,
         feed: &Feed,
         after: Position,
         prefix: &str,
@@ -92,7 +92,7 @@ impl QuerySpec for ReadChanges {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<ChangePage, PositionError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Some(bucket) = open_bucket(rows, self.bucket)? else { return Ok(None) };
         let Some(feed) = Feed::load(rows, self.bucket, &bucket)? else {
             return Ok(Some(Err(PositionError::Diverged)));
@@ -154,11 +154,7 @@ pub struct ReaderStatus {
 wire! { ReaderStatus { name, record, unread_since } }
 
 impl FeedStatus {
-    fn of<R: ReadRows + ?Sized>(
-        rows: &R,
-        id: BucketId,
-        bucket: BucketRecord,
-    ) -> Result<Option<FeedStatus>, RowsError> {
+    fn of(rows: &dyn ReadRows, id: BucketId, bucket: BucketRecord) -> Result<Option<FeedStatus>, RowsError> {
         let Some(feed) = Feed::load(rows, id, &bucket)? else { return Ok(None) };
         let mut readers = Vec::new();
         for (name, record) in feed::readers(rows, id)? {
@@ -207,7 +203,7 @@ impl QuerySpec for GetFeed {
     /// The inner value is none if the bucket never had a feed.
     type Answer = Option<Option<FeedStatus>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         open_bucket(rows, self.bucket)?.map(|bucket| FeedStatus::of(rows, self.bucket, bucket)).transpose()
     }
 }
@@ -231,7 +227,7 @@ impl QuerySpec for ListFeeds {
     /// The feeds, and where the next page begins if there is one.
     type Answer = (Vec<FeedStatus>, Option<BucketId>);
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let mut ids = Vec::new();
         rows.scan(&keys::feed(self.from), &keys::prefix_end(RowKind::Feed.tag()), &mut |row, _| {
             ids.extend(RowKind::Feed.bucket_of(row));

@@ -26,7 +26,7 @@ impl QuerySpec for ListGarbage {
     const NUMBER: u8 = 9;
     type Answer = Vec<GarbageWork>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         garbage(rows, self.before, None, self.limit)
     }
 }
@@ -48,7 +48,7 @@ impl QuerySpec for ListGarbageAfter {
     const ANSWER_TAG: &'static [u8] = &[ListGarbage::NUMBER];
     type Answer = Vec<GarbageWork>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         garbage(rows, self.before, Some(self.after), self.limit)
     }
 }
@@ -65,8 +65,8 @@ pub struct GarbageWork {
 }
 wire! { GarbageWork { entry, reclaimed, data } }
 
-fn garbage<R: ReadRows + ?Sized>(
-    rows: &R,
+fn garbage(
+    rows: &dyn ReadRows,
     before: Timestamp,
     after: Option<u64>,
     limit: usize,
@@ -110,7 +110,7 @@ impl QuerySpec for FindUnheld {
     const NUMBER: u8 = 10;
     type Answer = Vec<DataId>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let mut unheld = Vec::new();
         for id in self.data.iter().take(CommandBody::DATA_IDS_MAX) {
             if !load(rows, &keys::data(*id))?.is_some_and(DataRecord::is_held) {

@@ -50,8 +50,8 @@ pub(super) fn group_of<'k>(filter: &KeyFilter, key: &'k [u8]) -> Option<&'k [u8]
 ///
 /// `from` gives the row key at which the keys not below a text start. A group that is not greater than `after`, the
 /// key or group that ended the page before, was shown there and is left out.
-pub(super) fn walk<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn walk(
+    rows: &dyn ReadRows,
     filter: &KeyFilter,
     start: Vec<u8>,
     after: Option<&str>,

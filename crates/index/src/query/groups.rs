@@ -25,7 +25,7 @@ impl QuerySpec for GetGroups {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Groups;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         Ok(Groups {
             count: load(rows, &keys::group_count())?.unwrap_or_default(),
             further: group_entries(rows)?,
@@ -76,7 +76,7 @@ impl QuerySpec for GetAssignment {
     const IS_LOOKUP: bool = true;
     type Answer = Option<Assignment>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         load(rows, &keys::assignment(self.name.as_str()))
     }
 }
@@ -91,7 +91,7 @@ impl QuerySpec for ListAssignments {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(String, Assignment)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         named_records(rows, RowKind::Assignment)
     }
 }
@@ -106,7 +106,7 @@ impl QuerySpec for GetGroupLoad {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = GroupLoad;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let (start, mut load) = (keys::buckets(), GroupLoad::default());
         collect(rows, &start, &keys::prefix_end(&start), usize::MAX, &mut |row, value| {
             let bucket: BucketRecord = decode(row, value.clone())?;
@@ -144,7 +144,7 @@ impl QuerySpec for ListAccountQuotas {
     /// Each owner with its usage in this group, and the bytes that the group was told of.
     type Answer = Vec<(String, AccountUsage, u64)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let with_others = |(owner, usage): (String, AccountUsage)| {
             let BytesElsewhere(bytes) = load(rows, &keys::bytes_elsewhere(&owner))?.unwrap_or_default();
             Ok((owner, usage, bytes))
@@ -167,14 +167,14 @@ impl QuerySpec for GetBatchWindow {
     const IS_LOOKUP: bool = true;
     type Answer = Option<BatchWindow>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         load(rows, &keys::batch_window(self.id))
     }
 }
 
 /// The rows of a kind whose keys are a name.
-fn named_records<T: crate::records::Record, R: ReadRows + ?Sized>(
-    rows: &R,
+fn named_records<T: crate::records::Record>(
+    rows: &dyn ReadRows,
     kind: RowKind,
 ) -> Result<Vec<(String, T)>, RowsError> {
     records_under(rows, kind.tag(), |row| String::from_utf8(row[kind.tag().len()..].to_vec()).ok())

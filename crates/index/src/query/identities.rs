@@ -33,7 +33,7 @@ impl QuerySpec for GetIdentityChanges {
     /// None if the log does not reach back to the version, or that is none of this cluster's: the asker has to read all.
     type Answer = Option<IdentityChanges>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { since } = *self;
         let record: IdentitiesRecord = load(rows, &keys::identities_record())?.unwrap_or_default();
         if !(record.logged_after..=record.version).contains(&since) {
@@ -80,7 +80,7 @@ struct Logged {
     more: bool,
 }
 
-fn logged<R: ReadRows + ?Sized>(rows: &R, since: u64) -> Result<Logged, RowsError> {
+fn logged(rows: &dyn ReadRows, since: u64) -> Result<Logged, RowsError> {
     let mut found: Vec<(Vec<u8>, Bytes)> = Vec::new();
     let mut more = false;
     let end = keys::prefix_end(&keys::identity_changes());
@@ -117,7 +117,7 @@ impl QuerySpec for ListIdentities {
     const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = IdentityPage;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let record: IdentitiesRecord = load(rows, &keys::identities_record())?.unwrap_or_default();
         let first = keys::identities();
         // A text's successor is the text and a NUL.

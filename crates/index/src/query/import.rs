@@ -28,7 +28,7 @@ impl QuerySpec for GetOrigin {
     /// The inner value is none if the bucket was never imported.
     type Answer = Option<Option<OriginRecord>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         open_bucket(rows, self.bucket)?.map(|_| load(rows, &keys::origin(self.bucket))).transpose()
     }
 }
@@ -53,7 +53,7 @@ impl QuerySpec for LocateVersion {
     /// The inner value is none if the id is unknown.
     type Answer = Option<Option<Sequence>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Some(record) = open_bucket(rows, self.bucket)? else { return Ok(None) };
         locate(rows, (self.bucket, &record), self.key.as_bytes(), &self.version).map(Some)
     }
@@ -76,7 +76,7 @@ impl QuerySpec for CountChanges {
     /// One count less than there are seconds.
     type Answer = Option<Vec<u64>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref seconds } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let boundary =
@@ -92,7 +92,7 @@ impl QuerySpec for CountChanges {
 }
 
 /// How many versions were imported into the hours that begin from one second up to another.
-fn imported<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId, from: u64, to: u64) -> Result<u64, RowsError> {
+fn imported(rows: &dyn ReadRows, bucket: BucketId, from: u64, to: u64) -> Result<u64, RowsError> {
     let [start, end] =
         [from, to].map(|second| keys::imported_hours_from(bucket, second.saturating_mul(1_000_000)));
     let (mut sum, mut failed) = (0, None);

@@ -25,7 +25,7 @@ impl QuerySpec for ListJobs {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<JobRecord>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let mut jobs = all(rows, RowKind::Job)?;
         if self.with_ended {
             jobs.extend(all(rows, RowKind::EndedJob)?);
@@ -47,7 +47,7 @@ impl QuerySpec for GetJob {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<JobRecord>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         match load(rows, &keys::job(self.job))? {
             None => load(rows, &keys::ended_job(self.job)),
             found => Ok(found),

@@ -31,7 +31,7 @@ impl QuerySpec for ListLifecycleBuckets {
     /// Empty if there are no more.
     type Answer = Vec<LifecycleBucket>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { after, limit } = *self;
         let (mut found, mut bytes) = (Vec::new(), 0);
         let mut from = after.map_or(Some(0), |after| after.0.checked_add(1));
@@ -92,10 +92,7 @@ pub struct LifecycleBucket {
 wire! { LifecycleBucket { bucket, name, versioning, sequence, versions, settings, rules, walk } }
 
 /// The first setting of this bucket or of the next one that has any.
-fn first_setting<R: ReadRows + ?Sized>(
-    rows: &R,
-    from: BucketId,
-) -> Result<Option<(BucketId, SettingKind)>, RowsError> {
+fn first_setting(rows: &dyn ReadRows, from: BucketId) -> Result<Option<(BucketId, SettingKind)>, RowsError> {
     let first = collect(rows, &keys::bucket_settings(from), &keys::settings_end(), 1, &mut |row, _| {
         keys::split_bucket_setting(row)
             .map(Some)

@@ -25,7 +25,7 @@ impl QuerySpec for GetLoss {
     const IS_LOOKUP: bool = true;
     type Answer = LossState;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         if rows.get(&keys::loss(self.data))?.is_some() {
             return Ok(LossState::Accepted);
         }
@@ -49,7 +49,7 @@ impl QuerySpec for ListUnreadable {
     /// One unreadable blob of each data id.
     type Answer = Vec<BlobId>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { after, limit } = *self;
         let start =
             after.map_or(keys::UNREADABLE.to_vec(), |after| [keys::unreadable(after), vec![0]].concat());

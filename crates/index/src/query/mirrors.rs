@@ -63,7 +63,7 @@ pub struct MirrorStatus {
 wire! { MirrorStatus { bucket, name, record, sequence, horizon, versions, kept, keeps_removed } }
 
 impl MirrorStatus {
-    fn of<R: ReadRows + ?Sized>(rows: &R, id: BucketId) -> Result<Option<MirrorStatus>, RowsError> {
+    fn of(rows: &dyn ReadRows, id: BucketId) -> Result<Option<MirrorStatus>, RowsError> {
         let Some(bucket) = open_bucket(rows, id)? else { return Ok(None) };
         Ok(Some(MirrorStatus {
             bucket: id,
@@ -94,7 +94,7 @@ impl QuerySpec for GetMirror {
     const IS_LOOKUP: bool = true;
     type Answer = Option<(Box<MirrorStatus>, InitialSettings)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let stored = if self.with_settings { load(rows, &keys::source_settings(self.bucket))? } else { None };
         let SourceSettings(settings) = stored.unwrap_or_default();
         Ok(MirrorStatus::of(rows, self.bucket)?.map(|status| (Box::new(status), settings)))
@@ -111,7 +111,7 @@ impl QuerySpec for ListMirrors {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<MirrorStatus>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         mirrors::all(rows)?
             .into_iter()
             .filter(|(_, record)| record.link.is_some() || !record.warnings.is_empty())
@@ -155,7 +155,7 @@ impl QuerySpec for GetSourceHead {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<Box<SourceHead>, PositionError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let id = self.bucket;
         let Some(bucket) = open_bucket(rows, id)? else { return Ok(None) };
         let feed = match feed_for(rows, (id, &bucket), &self.reader, None)? {
@@ -195,8 +195,8 @@ impl QuerySpec for GetSourceHead {
 }
 
 /// The feed, if this mirror's reader is active and has kept every version that was removed after `at`.
-fn feed_for<R: ReadRows + ?Sized>(
-    rows: &R,
+fn feed_for(
+    rows: &dyn ReadRows,
     (id, bucket): (BucketId, &BucketRecord),
     reader: &str,
     at: Option<Position>,

@@ -38,7 +38,7 @@ impl QuerySpec for ResolveMoment {
     const IS_LOOKUP: bool = true;
     type Answer = Option<MomentAnswer>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, moment } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         if let Moment::Snapshot(_) = moment {
@@ -77,8 +77,8 @@ impl QuerySpec for ResolveMoment {
 }
 
 /// The sequence of a moment; none if it is still to come, or no snapshot has the name.
-fn which<R: ReadRows + ?Sized>(
-    rows: &R,
+fn which(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     record: &BucketRecord,
     moment: Moment,
@@ -189,7 +189,7 @@ impl QuerySpec for GetPastVersion {
     const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Option<Result<Box<PastVersion>, PastError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         View::read(rows, self.bucket, (self.at, self.at), Extent::Current, |view| {
             view.version(&self.key, self.version.as_ref()).map(Box::new)
         })
@@ -254,7 +254,7 @@ impl QuerySpec for ListPast {
     const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Option<Result<PastPage, PastError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, listed, ref filter, ref after, limit, at } = *self;
         let extent = if listed == Listed::Current { Extent::Current } else { Extent::Versions };
         View::read(rows, bucket, (at, at), extent, |view| view.page(listed, filter, after.as_ref(), limit))
@@ -326,7 +326,7 @@ impl QuerySpec for ListDifferences {
     const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Option<Result<DifferencesPage, PastError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref prefix, ref after, limit, from, to } = *self;
         View::read(rows, bucket, (from, to), Extent::Current, |view| {
             view.differences(Earlier::Exact(from), prefix, after.as_deref(), limit)
@@ -358,7 +358,7 @@ impl QuerySpec for ListRecoverable {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Result<DifferencesPage, PastError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref prefix, ref after, limit, from, to } = *self;
         View::read(rows, bucket, (to, to), Extent::Versions, |view| {
             view.differences(Earlier::Forgotten(from), prefix, after.as_deref(), limit)

@@ -25,7 +25,7 @@ impl QuerySpec for GetRestored {
     const IS_LOOKUP: bool = true;
     type Answer = Option<RestoredRecord>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         load(rows, &keys::restored(self.bucket))
     }
 }
@@ -43,7 +43,7 @@ impl QuerySpec for ListPausedByRestore {
     const LEVEL: FormatLevel = FormatLevel::Six;
     type Answer = Vec<(BucketId, BucketName)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let kind = RowKind::Restored;
         collect(rows, kind.tag(), &keys::prefix_end(kind.tag()), self.limit, &mut |row, value| {
             if !decode::<RestoredRecord>(row, value.clone())?.pauses_lifecycle {

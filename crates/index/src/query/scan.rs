@@ -18,8 +18,8 @@ pub(super) fn decode<T: Record>(row: &[u8], value: bytes::Bytes) -> Result<T, Ro
 type Keep<'a, T> = dyn FnMut(&[u8], &bytes::Bytes) -> Result<Option<T>, RowsError> + 'a;
 
 /// Collects rows of `start..end` that `keep` turns into something, until there are `most` or the rows end.
-pub(super) fn collect<R: ReadRows + ?Sized, T>(
-    rows: &R,
+pub(super) fn collect<T>(
+    rows: &dyn ReadRows,
     start: &[u8],
     end: &[u8],
     most: usize,

@@ -81,7 +81,7 @@ impl QuerySpec for ListSnapshots {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Snapshots>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Some(record) = open_bucket(rows, self.bucket)? else { return Ok(None) };
         let mut listed = Vec::new();
         for (name, snapshot) in snapshots::all(rows, self.bucket)? {
@@ -124,7 +124,7 @@ impl QuerySpec for PlanErase {
     const LEVEL: FormatLevel = FormatLevel::Six;
     type Answer = Option<ErasePlan>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Some(bucket) = open_bucket(rows, self.bucket)? else { return Ok(None) };
         ErasePlan::make(rows, (self.bucket, &bucket), self.key.as_bytes()).map(Some)
     }
@@ -152,7 +152,7 @@ impl QuerySpec for CountExclusive {
     /// What this step found, and where the next one begins.
     type Answer = Option<(Amount, Option<Sequence>)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, at, after } = *self;
         if open_bucket(rows, bucket)?.is_none() {
             return Ok(None);
@@ -192,7 +192,7 @@ impl QuerySpec for ListKept {
     /// The objects, and where the next page resumes if there may be one.
     type Answer = Option<(Vec<VersionEntry>, Option<(String, Sequence)>)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref after, limit } = *self;
         if open_bucket(rows, bucket)?.is_none() {
             return Ok(None);
@@ -249,7 +249,7 @@ impl QuerySpec for GetStoredVersion {
     /// None also if the version is gone.
     type Answer = Option<Box<StoredVersion>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref key, sequence } = *self;
         let found =
             if open_bucket(rows, bucket)?.is_some() { stored(rows, bucket, key, sequence)? } else { None };
@@ -307,7 +307,7 @@ impl QuerySpec for SurveySnapshots {
     /// The buckets, and where the next page begins if there may be one.
     type Answer = (Vec<SnapshotStatus>, Option<BucketId>);
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let buckets = rows_from(rows, &keys::buckets(), &keys::bucket(self.from), Self::BUCKETS_MAX + 1)?;
         let (mut page, mut pins) = (Vec::new(), 0);
         for (looked_at, (row, value)) in buckets.into_iter().enumerate() {

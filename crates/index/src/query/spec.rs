@@ -28,7 +28,7 @@ pub trait QuerySpec: Wire + Clone + Send + Sync + 'static {
     type Answer: Wire + Send;
 
     /// Answers it from one consistent view of a group's rows.
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError>;
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError>;
 
     /// [`IS_LOOKUP`](QuerySpec::IS_LOOKUP), for kinds of which that depends on their fields.
     fn is_lookup(&self) -> bool {

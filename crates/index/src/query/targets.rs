@@ -27,7 +27,7 @@ impl QuerySpec for GetTarget {
     const IS_LOOKUP: bool = true;
     type Answer = Option<TargetRecord>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         load(rows, &keys::target(&self.target))
     }
 }
@@ -52,7 +52,7 @@ impl QuerySpec for ListTargets {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(String, TargetRecord)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let prefix = keys::target(&self.prefix);
         let end = keys::prefix_end(&prefix);
         let start = prefix.max(keys::target(&format!("{}\0", self.after)));
@@ -67,8 +67,8 @@ impl QuerySpec for ListTargets {
 }
 
 /// The time by which messages are visible. The group's own time advances only with commands.
-fn later<R: ReadRows + ?Sized>(rows: &R, now: Timestamp) -> Result<Timestamp, RowsError> {
-    Ok(load::<GroupRecord, _>(rows, &keys::group())?.unwrap_or_default().time.max(now))
+fn later(rows: &dyn ReadRows, now: Timestamp) -> Result<Timestamp, RowsError> {
+    Ok(load::<GroupRecord>(rows, &keys::group())?.unwrap_or_default().time.max(now))
 }
 
 /// A queue, and whether it has a visible message. This keeps empty polls out of the log.
@@ -88,7 +88,7 @@ impl QuerySpec for PeekQueue {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<(QueueRecord, bool)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let target: Option<TargetRecord> = load(rows, &keys::target(&self.target))?;
         let Some(queue) = target.and_then(|target| target.queue()) else { return Ok(None) };
         let visible = queue::by_visibility(rows, &queue, Timestamp(0)..=later(rows, self.now)?, 1)?;
@@ -116,8 +116,8 @@ impl QuerySpec for CountInFlight {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<(TargetRecord, u64)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
-        let Some(target) = load::<TargetRecord, _>(rows, &keys::target(&self.target))? else {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
+        let Some(target) = load::<TargetRecord>(rows, &keys::target(&self.target))? else {
             return Ok(None);
         };
         let Some(queue) = target.queue() else { return Ok(None) };
@@ -140,7 +140,7 @@ impl QuerySpec for GetMessages {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(Receipt, MessageRecord)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let mut found = Vec::new();
         for receipt in &self.receipts {
             found.extend(
@@ -161,7 +161,7 @@ impl QuerySpec for HasDroppedQueues {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = bool;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         Ok(!rows_under(rows, RowKind::DroppedQueue.tag(), 1)?.is_empty())
     }
 }

@@ -38,8 +38,8 @@ macro_rules! undo_answer {
     };
 }
 
-fn if_open<R: ReadRows + ?Sized, T>(
-    rows: &R,
+fn if_open<T>(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     answer: impl FnOnce(BucketRecord) -> Result<T, RowsError>,
 ) -> Result<Option<T>, RowsError> {
@@ -61,10 +61,10 @@ impl QuerySpec for ListUndoJobs {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Vec<UndoJob>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         if_open(rows, self.bucket, |_| {
             let mut jobs = match self.job {
-                Some(job) => Vec::from_iter(load::<UndoJob, _>(rows, &keys::undo_job(self.bucket, job))?),
+                Some(job) => Vec::from_iter(load::<UndoJob>(rows, &keys::undo_job(self.bucket, job))?),
                 None => undo_jobs(rows, self.bucket)?,
             };
             jobs.retain(|job| job.state != UndoState::Forgotten);
@@ -91,7 +91,7 @@ impl QuerySpec for GetNextBatch {
     /// The inner value is none unless the job is running.
     type Answer = Option<Option<Box<NextBatch>>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         if_open(rows, self.bucket, |_| {
             let job: Option<UndoJob> = load(rows, &keys::undo_job(self.bucket, self.job))?;
             let running = job.filter(|job| job.state == UndoState::Running);
@@ -120,7 +120,7 @@ impl QuerySpec for ListSkippedKeys {
     /// The keys, and the last one that was looked at if there may be more.
     type Answer = Option<(JournalPage, Option<String>)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         if_open(rows, self.bucket, |_| {
             let (mut entries, next) =
                 journal(rows, self.bucket, self.job, self.after.as_deref(), SKIPPED_PAGES)?;
@@ -145,7 +145,7 @@ impl QuerySpec for GetHistory {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<History>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         if_open(rows, self.bucket, |record| {
             Ok(History {
                 settings: history(rows, self.bucket)?,
@@ -188,7 +188,7 @@ impl QuerySpec for GetSequences {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Vec<Sequence>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         if_open(rows, self.bucket, |record| {
             self.seconds.iter().map(|second| past::at_time(rows, self.bucket, &record, *second)).collect()
         })
@@ -213,7 +213,7 @@ impl QuerySpec for ListHolds {
     /// Jobs and their versions. The caller has the clock, and asks [`UndoJob::holds_at`].
     type Answer = Option<Vec<(UndoJob, Vec<VersionId>)>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         if_open(rows, self.bucket, |_| {
             let mut holds = Vec::new();
             for job in undo_jobs(rows, self.bucket)? {
@@ -239,7 +239,7 @@ impl QuerySpec for ListRunningUndos {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Vec<RunningUndo>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let mut running = Vec::new();
         for (row, _) in rows_under(rows, &keys::running_undos(), RUNNING_MAX)? {
             let corrupt = || RowsError::corrupt(&row, "the running job is unknown");

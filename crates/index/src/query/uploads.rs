@@ -34,7 +34,7 @@ impl QuerySpec for ListUploads {
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<UploadsPage>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref filter, ref after, limit } = *self;
         if open_bucket(rows, bucket)?.is_none() {
             return Ok(None);
@@ -124,7 +124,7 @@ impl QuerySpec for ListUploadParts {
     /// None if the bucket or the upload does not exist.
     type Answer = Option<PartsPage>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref key, upload, after, limit } = *self;
         if open_bucket(rows, bucket)?.is_none() {
             return Ok(None);
@@ -185,7 +185,7 @@ impl QuerySpec for GetCompletedUpload {
     /// None if no such upload is remembered, or if it is known to be of another key.
     type Answer = Option<CompletedUpload>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let completed: Option<CompletedRecord> = load(rows, &keys::completed(self.bucket, self.upload))?;
         Ok(completed.and_then(|completed| match completed.upload {
             Some((key, values)) => (key == self.key).then_some(CompletedUpload { values: Some(values) }),

@@ -28,7 +28,7 @@ impl QuerySpec for GetUsage {
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<UsageReport>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, limit } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let start = keys::bucket_usage(bucket);
@@ -73,7 +73,7 @@ impl QuerySpec for ListUsages {
     const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Vec<(BucketId, BucketName, UsageReport)>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { after, limit } = *self;
         let end = keys::prefix_end(&keys::buckets());
         let start = after.map_or(keys::buckets(), |after| keys::prefix_end(&keys::bucket(after)));
@@ -100,7 +100,7 @@ impl QuerySpec for GetUsageHistory {
     /// Empty if the bucket has no samples, or does not exist.
     type Answer = UsageHistory;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         Ok(load(rows, &keys::usage_history(self.bucket))?.unwrap_or_default())
     }
 }
@@ -118,13 +118,13 @@ impl QuerySpec for GetAccountUsage {
     const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = AccountUsage;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         of_account(rows, &self.owner)
     }
 }
 
 /// What an account holds: its own row if it has a quota, or else the sum of its buckets.
-pub(crate) fn of_account<R: ReadRows + ?Sized>(rows: &R, owner: &str) -> Result<AccountUsage, RowsError> {
+pub(crate) fn of_account(rows: &dyn ReadRows, owner: &str) -> Result<AccountUsage, RowsError> {
     if let Some(usage) = load(rows, &keys::account_usage(owner))? {
         return Ok(usage);
     }

@@ -35,7 +35,7 @@ impl QuerySpec for GetVersion {
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<VersionAnswer>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref key, version: ref named, detail } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let newest = newest(rows, bucket, key.as_bytes())?;
@@ -177,7 +177,7 @@ impl QuerySpec for ListVersions {
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<VersionsPage>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref filter, ref after, limit } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let mut page = VersionsPage::default();
@@ -258,8 +258,8 @@ fn end_of(page: &VersionsPage) -> Option<VersionMarker> {
     }
 }
 
-fn start_after<R: ReadRows + ?Sized>(
-    rows: &R,
+fn start_after(
+    rows: &dyn ReadRows,
     (bucket, record): (BucketId, &BucketRecord),
     marker: &VersionMarker,
 ) -> Result<Vec<u8>, RowsError> {

@@ -308,13 +308,13 @@ impl Repair<'_> {
 }
 
 /// The directory's entry for a bucket that has lost it.
-pub(super) fn entry_of<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn entry_of(
+    rows: &dyn ReadRows,
     (group, id): (GroupId, BucketId),
     record: &BucketRecord,
     now: Timestamp,
 ) -> Result<DirectoryEntry, RowsError> {
-    let origin = load::<OriginRecord, _>(rows, &keys::origin(id))?.map(|record| record.origin);
+    let origin = load::<OriginRecord>(rows, &keys::origin(id))?.map(|record| record.origin);
     Ok(DirectoryEntry {
         id,
         group,

@@ -102,11 +102,9 @@ impl<'a> Join<'a> {
         self.change(GroupId::DIRECTORY, keys::group(), Some(own.encode(own.level)));
 
         let mut names: BTreeMap<Vec<u8>, DirectoryEntry> = BTreeMap::new();
-        for (row, entry) in
-            records_under::<DirectoryEntry, _, _>(self.directory, &keys::directories(), |row| {
-                Some(row.to_vec())
-            })?
-        {
+        for (row, entry) in records_under::<DirectoryEntry, _>(self.directory, &keys::directories(), |row| {
+            Some(row.to_vec())
+        })? {
             let bucket = buckets.get(&(entry.id, entry.group));
             let is_sound = match bucket {
                 Some(record) => keys::directory(record.name.as_str()) == row && record.owner == entry.owner,

@@ -49,7 +49,7 @@ impl Repair<'_> {
             self.rows.put(Note::Snapshots.of(&id.0.to_be_bytes()), Vec::new());
         }
         if bucket.record.phase == BucketPhase::Sealed
-            && let Some(fork) = load::<ForkRecord, _>(self.rows, &keys::fork(id))?
+            && let Some(fork) = load::<ForkRecord>(self.rows, &keys::fork(id))?
         {
             // Stale versions may have come back behind its purge.
             self.save(keys::fork(id), &ForkRecord { purged_to: Bytes::new(), ..fork });
@@ -175,7 +175,7 @@ impl Repair<'_> {
         let Some(fork) = fork.filter(|fork| fork.has_pin) else { return Ok(()) };
         let (source, pin) = (keys::bucket(fork.source), keys::fork_pin(fork.source, fork.at, id));
         if self.has(&pin)?
-            && let Some(mut record) = load::<BucketRecord, _>(self.rows, &source)?
+            && let Some(mut record) = load::<BucketRecord>(self.rows, &source)?
         {
             unpin(self.rows, (fork.source, &mut record.snapshots), fork.at, pin)?;
             self.save(source, &record);

@@ -13,7 +13,7 @@ use esker_types::{ErasureMode, ErasureSettings, FormatLevel, NodeRole};
 /// `auto` means replicas on fewer storage nodes (erasure 2).
 const AUTO_NODES_MIN: usize = 4;
 
-pub(crate) fn set<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetErasure) -> Applied {
+pub(crate) fn set(context: &mut Context<'_>, command: &SetErasure) -> Applied {
     if command.bytes_per_second == Some(0) {
         refuse!(Refusal::Malformed);
     }
@@ -33,7 +33,7 @@ pub(crate) fn set<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetE
 }
 
 /// Small clusters have `auto` by default, and must not pay for lookups and upkeep of stripes that they can't have.
-fn may_code<R: ReadRows + ?Sized>(rows: &R, mode: ErasureMode) -> Result<bool, RowsError> {
+fn may_code(rows: &dyn ReadRows, mode: ErasureMode) -> Result<bool, RowsError> {
     let stores = |node: &&NodeRecord| node.takes_part() && node.info.roles.has(NodeRole::Storage);
     Ok(match mode {
         ErasureMode::Off => false,
@@ -43,7 +43,7 @@ fn may_code<R: ReadRows + ?Sized>(rows: &R, mode: ErasureMode) -> Result<bool, R
 }
 
 /// Notes that `auto` has got enough nodes. The caller raises the topology's version.
-pub(super) fn note_nodes<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+pub(super) fn note_nodes(context: &mut Context<'_>) -> Result<(), RowsError> {
     if context.group.level < FormatLevel::Five {
         return Ok(());
     }
@@ -55,17 +55,17 @@ pub(super) fn note_nodes<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Resu
 }
 
 /// Notes that a stripe exists. One can be written while coding was never on, as by a restore, and must still be found.
-pub(crate) fn note_stripe<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+pub(crate) fn note_stripe(context: &mut Context<'_>) -> Result<(), RowsError> {
     let record = erasure(context.rows)?;
     if record.ever_on { Ok(()) } else { save(context, &ErasureRecord { ever_on: true, ..record }) }
 }
 
-fn save<R: Rows + ?Sized>(context: &mut Context<'_, R>, record: &ErasureRecord) -> Result<(), RowsError> {
+fn save(context: &mut Context<'_>, record: &ErasureRecord) -> Result<(), RowsError> {
     context.save(keys::erasure(), record);
     changed(context)
 }
 
-pub(crate) fn put_report<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutReport) -> Applied {
+pub(crate) fn put_report(context: &mut Context<'_>, command: &PutReport) -> Applied {
     if command.figures.len() > PutReport::FIGURES_MAX {
         refuse!(Refusal::Malformed);
     }

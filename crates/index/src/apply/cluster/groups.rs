@@ -11,15 +11,15 @@ use crate::store::{group_entries, load};
 use esker_types::{GroupId, NodeId, NodeRole};
 use std::collections::BTreeSet;
 
-pub(crate) fn set_count<R: Rows + ?Sized>(context: &mut Context<'_, R>, count: GroupCount) -> Applied {
+pub(crate) fn set_count(context: &mut Context<'_>, count: GroupCount) -> Applied {
     context.save(keys::group_count(), &count);
     changed(context)?;
     done()
 }
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeGroup) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeGroup) -> Applied {
     let ChangeGroup { group, epoch, change } = command;
-    let old = match load::<GroupEntry, _>(context.rows, &keys::group_entry(*group))? {
+    let old = match load::<GroupEntry>(context.rows, &keys::group_entry(*group))? {
         Some(entry) => entry,
         None if matches!(change, GroupChange::Plan(_)) && next_id(context.rows)? == Some(*group) => {
             GroupEntry::default()
@@ -72,7 +72,7 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     done()
 }
 
-pub(crate) fn assign<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &AssignBucket) -> Applied {
+pub(crate) fn assign(context: &mut Context<'_>, command: &AssignBucket) -> Applied {
     let (name, row) = (command.name.as_str(), keys::assignment(command.name.as_str()));
     let phase = |group| {
         Ok::<_, RowsError>(load(context.rows, &keys::group_entry(group))?.map(|it: GroupEntry| it.phase))
@@ -107,11 +107,11 @@ pub(crate) fn assign<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &A
 }
 
 /// Whether a further group may still count on the node's replica.
-pub(super) fn is_holder<R: ReadRows + ?Sized>(rows: &R, node: NodeId) -> Result<bool, RowsError> {
+pub(super) fn is_holder(rows: &dyn ReadRows, node: NodeId) -> Result<bool, RowsError> {
     Ok(group_entries(rows)?.iter().any(|(_, entry)| entry.holders.contains(&node)))
 }
 
-fn next_id<R: ReadRows + ?Sized>(rows: &R) -> Result<Option<GroupId>, RowsError> {
+fn next_id(rows: &dyn ReadRows) -> Result<Option<GroupId>, RowsError> {
     let last = group_entries(rows)?.last().map_or(0, |(group, _)| group.0);
     Ok((last < ChangeGroup::ID_MAX).then(|| GroupId(last + 1)))
 }

@@ -15,10 +15,7 @@ use crate::store::{load, records_under};
 use esker_types::{ClusterSettings, FormatLevel, NodeId, PlacementGroup};
 use std::collections::BTreeMap;
 
-pub(crate) fn set_settings<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    settings: ClusterSettings,
-) -> Applied {
+pub(crate) fn set_settings(context: &mut Context<'_>, settings: ClusterSettings) -> Applied {
     let replicas = usize::from(settings.replicas.get());
     if replicas > CommandBody::REPLICAS_MAX || settings.voters.get().is_multiple_of(2) {
         refuse!(Refusal::Malformed);
@@ -30,37 +27,34 @@ pub(crate) fn set_settings<R: Rows + ?Sized>(
     done()
 }
 
-pub(crate) fn raise_level<R: Rows + ?Sized>(context: &mut Context<'_, R>, level: FormatLevel) -> Applied {
+pub(crate) fn raise_level(context: &mut Context<'_>, level: FormatLevel) -> Applied {
     past::begin_all(context, level)?;
     context.group.level = context.group.level.max(level);
     done()
 }
 
-fn topology<R: ReadRows + ?Sized>(rows: &R) -> Result<TopologyRecord, RowsError> {
+fn topology(rows: &dyn ReadRows) -> Result<TopologyRecord, RowsError> {
     Ok(load(rows, &keys::topology())?.unwrap_or_default())
 }
 
 /// Saves the record under the next version.
-fn save_topology<R: Rows + ?Sized>(context: &mut Context<'_, R>, record: TopologyRecord) {
+fn save_topology(context: &mut Context<'_>, record: TopologyRecord) {
     let record = TopologyRecord { version: record.version + 1, ..record };
     context.save(keys::topology(), &record);
 }
 
 /// Gives the topology its next version, after a change of other rows that it shows.
-fn changed<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+fn changed(context: &mut Context<'_>) -> Result<(), RowsError> {
     let record = topology(context.rows)?;
     save_topology(context, record);
     Ok(())
 }
 
 /// The nodes that were not removed.
-fn nodes<R: ReadRows + ?Sized>(rows: &R) -> Result<BTreeMap<NodeId, NodeRecord>, RowsError> {
+fn nodes(rows: &dyn ReadRows) -> Result<BTreeMap<NodeId, NodeRecord>, RowsError> {
     Ok(records_under(rows, &keys::nodes(), keys::split_node)?.into_iter().collect())
 }
 
-fn placement_state<R: ReadRows + ?Sized>(
-    rows: &R,
-    group: PlacementGroup,
-) -> Result<Option<PlacementState>, RowsError> {
+fn placement_state(rows: &dyn ReadRows, group: PlacementGroup) -> Result<Option<PlacementState>, RowsError> {
     load(rows, &keys::placement(group))
 }

@@ -10,7 +10,7 @@ use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, records_under};
 use esker_types::{NodeId, NodeState};
 
-pub(crate) fn register<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &RegisterNode) -> Applied {
+pub(crate) fn register(context: &mut Context<'_>, command: &RegisterNode) -> Applied {
     let RegisterNode { node, info } = command;
     let short = |text: &String| text.len() <= CommandBody::NODE_TEXT_BYTES_MAX;
     if ![&info.address, &info.zone, &info.host].into_iter().all(short) || info.weight == 0 {
@@ -48,13 +48,13 @@ pub(crate) fn register<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     done()
 }
 
-pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetNodeState) -> Applied {
+pub(crate) fn set_state(context: &mut Context<'_>, command: &SetNodeState) -> Applied {
     let SetNodeState { node, state } = *command;
     if context.rows.get(&keys::removed_node(node))?.is_some() {
         return if state == NodeState::Removed { done() } else { Ok(Err(Refusal::NodeGone)) };
     }
     let row = keys::node(node);
-    let Some(record) = load::<NodeRecord, _>(context.rows, &row)? else { refuse!(Refusal::NoSuchNode) };
+    let Some(record) = load::<NodeRecord>(context.rows, &row)? else { refuse!(Refusal::NoSuchNode) };
     if record.state == state {
         return done();
     }
@@ -83,7 +83,7 @@ pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command:
 }
 
 /// Whether a placement group names the node.
-fn placed<R: ReadRows + ?Sized>(rows: &R, node: NodeId) -> Result<bool, RowsError> {
+fn placed(rows: &dyn ReadRows, node: NodeId) -> Result<bool, RowsError> {
     let placements: Vec<(Vec<u8>, PlacementState)> =
         records_under(rows, &keys::placements(), |row| Some(row.to_vec()))?;
     Ok(placements.iter().any(|(_, placement)| placement.names(node)))

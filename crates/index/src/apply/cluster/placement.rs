@@ -16,7 +16,7 @@ use crate::rows::{Rows, RowsError};
 use esker_types::{Fence, FormatLevel, NodeId, NodeRole, NodeState, PlacementEpoch, PlacementGroup};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, sets: &[Vec<NodeId>]) -> Applied {
+pub(crate) fn create(context: &mut Context<'_>, sets: &[Vec<NodeId>]) -> Applied {
     let topology = topology(context.rows)?;
     if topology.placements > 0 {
         return done();
@@ -46,7 +46,7 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, sets: &[Vec
 }
 
 /// Both halves get a new epoch, so that nothing that was planned for the whole group applies to either.
-pub(crate) fn split<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: SplitPlacement) -> Applied {
+pub(crate) fn split(context: &mut Context<'_>, command: SplitPlacement) -> Applied {
     let SplitPlacement { from, to } = command;
     if SplitPlacement::towards(from, to) != Some(command) {
         refuse!(Refusal::Malformed);
@@ -73,10 +73,7 @@ pub(crate) fn split<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: Spl
 
 /// Gives the topology its next version if groups have changed. One that has split also records which, since it is too large
 /// to be read whole each time.
-fn publish<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    groups: Vec<PlacementGroup>,
-) -> Result<(), RowsError> {
+fn publish(context: &mut Context<'_>, groups: Vec<PlacementGroup>) -> Result<(), RowsError> {
     if groups.is_empty() {
         return Ok(());
     }
@@ -89,7 +86,7 @@ fn publish<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(crate) fn start_moves<R: Rows + ?Sized>(context: &mut Context<'_, R>, moves: &[PlannedMove]) -> Applied {
+pub(crate) fn start_moves(context: &mut Context<'_>, moves: &[PlannedMove]) -> Applied {
     let placements = topology(context.rows)?.placements;
     if moves.len() > CommandBody::PLACEMENTS_MAX || moves.iter().any(|m| m.group.0 >= placements) {
         refuse!(Refusal::Malformed);
@@ -114,10 +111,7 @@ pub(crate) fn start_moves<R: Rows + ?Sized>(context: &mut Context<'_, R>, moves:
     done()
 }
 
-pub(crate) fn progress<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    command: &PlacementProgress,
-) -> Applied {
+pub(crate) fn progress(context: &mut Context<'_>, command: &PlacementProgress) -> Applied {
     let PlacementProgress { node, fenced, copied } = command;
     let node = *node;
     let most = CommandBody::PLACEMENTS_MAX;
@@ -178,10 +172,7 @@ fn insert(nodes: &mut Vec<NodeId>, node: NodeId) {
 }
 
 /// A placement group within the topology's count.
-fn existing<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
-    group: PlacementGroup,
-) -> Result<PlacementState, RowsError> {
+fn existing(context: &Context<'_>, group: PlacementGroup) -> Result<PlacementState, RowsError> {
     let placement = placement_state(context.rows, group)?;
     placement.ok_or_else(|| RowsError::corrupt(&keys::placement(group), "the placement group is missing"))
 }

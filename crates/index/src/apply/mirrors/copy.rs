@@ -16,8 +16,8 @@ use esker_types::{BucketId, ObjectKey, Sequence, Timestamp, VersionId, Versionin
 /// No hour has more imported versions, so that sums of them don't overflow.
 const HOUR_COUNT_MAX: u64 = 1 << 40;
 
-pub(super) fn item<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn item(
+    context: &mut Context<'_>,
     id: BucketId,
     link: &mut MirrorLink,
     item: &CopiedItem,
@@ -56,8 +56,8 @@ fn is_placed(bucket: &BucketRecord, sequence: Sequence, id: &VersionId, date: Ti
     fits && (1..=bucket.sequence.0).contains(&sequence.0) && date <= bucket.last_modified
 }
 
-fn add_version<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn add_version(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     sequence: Sequence,
@@ -81,8 +81,8 @@ fn add_version<R: Rows + ?Sized>(
 
 /// Adds the rows of the removal before those that the mirror has. One that does not fit them ends the past, which happens if the
 /// source removed versions without traces on a full disk.
-fn add_removal<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn add_removal(
+    context: &mut Context<'_>,
     (id, bucket): (BucketId, &BucketRecord),
     (sequence, removal): (Sequence, &RemovalRecord),
     was: &RemovedVersion,
@@ -123,8 +123,8 @@ fn add_removal<R: Rows + ?Sized>(
     Ok(())
 }
 
-pub(super) fn turn_page<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn turn_page(
+    context: &mut Context<'_>,
     id: BucketId,
     link: &mut MirrorLink,
     next: &CopyNext,
@@ -137,7 +137,7 @@ pub(super) fn turn_page<R: Rows + ?Sized>(
         CopyNext::End { opens_at, exact } => (*opens_at, *exact),
     };
     (link.stage, link.source_sequence) = (MirrorStage::CatchingUp(opens_at), opens_at);
-    if let Some(mut past) = load::<PastRecord, _>(context.rows, &keys::past(id))? {
+    if let Some(mut past) = load::<PastRecord>(context.rows, &keys::past(id))? {
         // The source has forgotten whatever was not copied, so its past begins late enough for this one too.
         let (from, since) = exact.unwrap_or((opens_at, context.time()));
         let latest = context.time().plus_millis(crate::command::AdvanceMirror::AHEAD_MILLIS_MAX);

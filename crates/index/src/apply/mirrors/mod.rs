@@ -32,7 +32,7 @@ struct Mirror {
 }
 
 impl Mirror {
-    fn load<R: Rows + ?Sized>(context: &Context<'_, R>, id: BucketId) -> Checked<Mirror> {
+    fn load(context: &Context<'_>, id: BucketId) -> Checked<Mirror> {
         let bucket = or_refuse!(context.bucket_in_phase(id)?);
         Ok(Ok(Mirror { id, bucket, record: mirrors::record(context.rows, id)? }))
     }
@@ -47,7 +47,7 @@ impl Mirror {
         self.record.keeping = (seconds > 0).then_some(Keeping { seconds, from, promoted });
     }
 
-    fn save<R: Rows + ?Sized>(mut self, context: &mut Context<'_, R>) -> Applied {
+    fn save(mut self, context: &mut Context<'_>) -> Applied {
         context.save(keys::mirror(self.id), &self.record);
         let role = self.record.link.as_ref().map_or(Role::Primary, MirrorLink::role);
         if role != self.bucket.mirror.role {
@@ -61,13 +61,13 @@ impl Mirror {
 }
 
 /// Whether a source may have given this date by now (changes 18).
-fn is_due<R: Rows + ?Sized>(context: &Context<'_, R>, date: Timestamp) -> bool {
+fn is_due(context: &Context<'_>, date: Timestamp) -> bool {
     date <= context.time().plus_millis(AdvanceMirror::AHEAD_MILLIS_MAX)
 }
 
 /// Whether a bucket may begin to follow a source.
-fn check_new_link<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn check_new_link(
+    context: &Context<'_>,
     mirror: &Mirror,
     source: &MirrorSource,
     ancestors: &[BucketId],
@@ -89,7 +89,7 @@ fn check_new_link<R: Rows + ?Sized>(
     forks::check_lasting(context, (mirror.id, &mirror.bucket))
 }
 
-pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StartMirror) -> Applied {
+pub(crate) fn start(context: &mut Context<'_>, command: &StartMirror) -> Applied {
     let StartMirror { bucket: id, ref source, ref state, keep_seconds, rate } = *command;
     let SourceState { position: Position { sequence, mark }, date, versioning, boundary, .. } = *state;
     let mut mirror = or_refuse!(Mirror::load(context, id)?);
@@ -141,7 +141,7 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
     mirror.save(context)
 }
 
-pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeMirror) -> Applied {
+pub(crate) fn change(context: &mut Context<'_>, command: &ChangeMirror) -> Applied {
     let mut mirror = or_refuse!(Mirror::load(context, command.bucket)?);
     match &command.change {
         MirrorChange::Demote { source, successor, ancestors, keep_seconds } => {
@@ -201,8 +201,8 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     mirror.save(context)
 }
 
-fn demote<R: Rows + ?Sized>(
-    context: &Context<'_, R>,
+fn demote(
+    context: &Context<'_>,
     mirror: &mut Mirror,
     source: &MirrorSource,
     successor: &str,
@@ -226,8 +226,8 @@ fn demote<R: Rows + ?Sized>(
     Ok(Ok(()))
 }
 
-fn promote<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn promote(
+    context: &mut Context<'_>,
     mirror: &mut Mirror,
     handover: Option<Handover>,
     settings: &InitialSettings,
@@ -262,7 +262,7 @@ fn promote<R: Rows + ?Sized>(
 }
 
 /// Locks bind only once a mirror is open, as after an import.
-fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, mut mirror: Mirror) -> Applied {
+fn discard(context: &mut Context<'_>, mut mirror: Mirror) -> Applied {
     if or_refuse!(mirror.link()).stage == MirrorStage::Open {
         refuse!(Refusal::PreconditionFailed);
     }

@@ -14,8 +14,8 @@ use crate::rows::Rows;
 use crate::store;
 use esker_types::{BucketId, Sequence, VersionId, VersionLock, VersioningState};
 
-pub(super) fn change<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn change(
+    context: &mut Context<'_>,
     id: BucketId,
     link: &mut MirrorLink,
     change: &MirroredChange,
@@ -49,8 +49,8 @@ pub(super) fn change<R: Rows + ?Sized>(
     Ok(applied.map(|_| link.mark = record.mark))
 }
 
-fn add<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn add(
+    context: &mut Context<'_>,
     mut bucket: BucketRecord,
     target: &Target,
     changed: &ChangedVersion,
@@ -77,8 +77,8 @@ fn add<R: Rows + ?Sized>(
     done()
 }
 
-fn update<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn update(
+    context: &mut Context<'_>,
     mut bucket: BucketRecord,
     target: Target,
     (changed, event): (&ChangedVersion, &VersionEvent),

@@ -10,7 +10,7 @@ use crate::rows::{Rows, RowsError};
 
 type Outcomes = Vec<Result<Marker, Refusal>>;
 
-pub(crate) fn advance<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &AdvanceMirror) -> Applied {
+pub(crate) fn advance(context: &mut Context<'_>, command: &AdvanceMirror) -> Applied {
     let AdvanceMirror { bucket: id, claim, ref step } = *command;
     let Mirror { bucket, mut record, .. } = or_refuse!(Mirror::load(context, id)?);
     let Some(link) = record.link.as_mut().filter(|link| link.claim == claim && claim != 0) else {

@@ -19,8 +19,8 @@ use esker_types::{Extent, ManifestId, Sequence, UploadId};
 const HEADER_BYTES_MAX: usize = 1 << 20;
 
 /// The body and the attachments of a new version, with a hold on its data. This must be the last check before it is added.
-pub(super) fn take<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+pub(super) fn take(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     given: &MirroredVersion,
@@ -69,8 +69,8 @@ pub(super) fn take<R: Rows + ?Sized>(
 type Data = (Option<ManifestId>, Option<Box<Envelope>>);
 
 /// Manifest and envelope both come from the mirror's own row, so they fit each other whichever side has encrypted it since.
-fn share<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn share(
+    context: &mut Context<'_>,
     target: &Target,
     other: Sequence,
     object: &ObjectRecord,
@@ -95,8 +95,8 @@ fn share<R: Rows + ?Sized>(
 }
 
 /// An upload with an envelope has encrypted the source's plaintext. Any other has the bytes as the source stores them.
-fn assemble<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
+fn assemble(
+    context: &mut Context<'_>,
     bucket: &mut BucketRecord,
     target: &Target,
     id: UploadId,

@@ -56,7 +56,7 @@ impl QuerySpec for ReadForMirror {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<MirrorChanges, PositionError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Self { bucket: id, ref reader, after, .. } = *self;
         let Some(bucket) = open_bucket(rows, id)? else { return Ok(None) };
         // During a handover the old primary follows a mirror that has yet to catch up with it.

@@ -50,7 +50,7 @@ impl QuerySpec for CopyForMirror {
     const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<CopyPage, PositionError>>;
 
-    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let id = self.bucket;
         let Some(bucket) = open_bucket(rows, id)? else { return Ok(None) };
         let feed = match &self.at {
@@ -75,14 +75,14 @@ impl QuerySpec for CopyForMirror {
 
 type Page = Result<(Vec<CopiedItem>, CopyNext), RowsError>;
 
-struct Copy<'a, R: ?Sized> {
-    rows: &'a R,
+struct Copy<'a> {
+    rows: &'a dyn ReadRows,
     id: BucketId,
     bucket: BucketRecord,
     at: Sequence,
 }
 
-impl<R: ReadRows + ?Sized> Copy<'_, R> {
+impl Copy<'_> {
     /// Merges the present versions with those that were removed later.
     fn versions(&self, after: Option<&(ObjectKey, Sequence)>) -> Page {
         let mut found = Vec::new();

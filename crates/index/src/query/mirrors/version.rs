@@ -20,8 +20,8 @@ pub(super) enum Earlier {
 }
 
 /// None if it is neither present nor kept.
-pub(super) fn mirrored<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn mirrored(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     (key, sequence): (&ObjectKey, Sequence),
     earlier: Earlier,
@@ -44,8 +44,8 @@ pub(super) fn mirrored<R: ReadRows + ?Sized>(
 }
 
 /// Undo and copies in place share data within a key. Finding other keys would take an index from manifests to versions.
-fn sharer<R: ReadRows + ?Sized>(
-    rows: &R,
+fn sharer(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     (key, sequence): (&[u8], Sequence),
     object: &ObjectRecord,

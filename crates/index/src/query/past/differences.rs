@@ -19,7 +19,7 @@ pub(super) enum Earlier {
     Forgotten(Moment),
 }
 
-impl<R: ReadRows + ?Sized> View<'_, R> {
+impl View<'_> {
     /// The keys whose object is another one than as of `from`, which is not later than this view.
     pub(super) fn differences(
         &self,

@@ -31,7 +31,7 @@ pub(super) fn text(key: &[u8]) -> String {
     String::from_utf8_lossy(key).into_owned()
 }
 
-impl<R: ReadRows + ?Sized> View<'_, R> {
+impl View<'_> {
     pub(super) fn page(
         &self,
         listed: Listed,

@@ -13,8 +13,8 @@ use crate::store::{indexed_sequence, load, manifest_of, null_sequence, open_buck
 use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
 
 /// A bucket as of a sequence.
-pub(super) struct View<'a, R: ReadRows + ?Sized> {
-    pub(super) rows: &'a R,
+pub(super) struct View<'a> {
+    pub(super) rows: &'a dyn ReadRows,
     pub(super) bucket: BucketId,
     record: BucketRecord,
     pub(super) at: Sequence,
@@ -32,11 +32,11 @@ pub(super) enum Extent {
     Versions,
 }
 
-impl<'a, R: ReadRows + ?Sized> View<'a, R> {
+impl<'a> View<'a> {
     /// Reads a bucket as of `at`, if its past is exact from `earliest` on, or snapshots stand in for that. A bucket that has no
     /// past compares a snapshot with another one or with its present.
     pub(super) fn read<T>(
-        rows: &'a R,
+        rows: &'a dyn ReadRows,
         bucket: BucketId,
         (earliest, mut at): (Sequence, Sequence),
         extent: Extent,

@@ -79,8 +79,8 @@ impl Difference {
     }
 }
 
-pub(super) fn next_batch<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn next_batch(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     job: UndoJob,
 ) -> Result<NextBatch, RowsError> {
@@ -109,8 +109,8 @@ pub(super) fn next_batch<R: ReadRows + ?Sized>(
 }
 
 /// What takes back a version that a job added.
-fn reversal<R: ReadRows + ?Sized>(
-    rows: &R,
+fn reversal(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     JournalEntry { key, effect, replaced, added }: JournalEntry,
 ) -> Result<PlannedKey, RowsError> {
@@ -128,8 +128,8 @@ fn reversal<R: ReadRows + ?Sized>(
 }
 
 /// The entries of so many pages of a job's journal, and the last key if there may be more.
-pub(super) fn journal<R: ReadRows + ?Sized>(
-    rows: &R,
+pub(super) fn journal(
+    rows: &dyn ReadRows,
     bucket: BucketId,
     job: u64,
     after: Option<&str>,
