@@ -1,6 +1,5 @@
 //! What a backup needs to know about rows. Their [`RowKind`] says whether it copies them, and which data they keep alive.
 
-use crate::apply::data::decode_entry;
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
     BucketPhase, BucketRecord, DataRecord, DeliveryRecord, DeliveryState, ForkRecord, GarbageItem,
@@ -8,6 +7,7 @@ use crate::records::{
     MirrorRecord, PartPage, PartRecord, Record, ScheduleRecord, SnapshotRecord,
 };
 use crate::rows::RowsError;
+use crate::store::data::decode_entry;
 use crate::store::version_in;
 use bytes::Bytes;
 use esker_types::{BucketName, DataId, FormatLevel, ManifestId, Sequence, UploadId, VersionId};

@@ -18,13 +18,13 @@ mod undo;
 mod usage;
 
 use self::cluster::Cluster;
-use crate::apply::data::{decode_entry, entry_data};
 use crate::keys::{self, RowKind};
 use crate::records::{
     AclRecord, BucketPhase, BucketRecord, DataRecord, GarbageItem, GroupRecord, ManifestBody, ManifestRecord,
     PartPage, Record, SettingRecord, TagsRecord, VersionRecord,
 };
 use crate::rows::{ReadRows, RowsError};
+use crate::store::data::{decode_entry, entry_data};
 use crate::store::{load, version_in};
 use bytes::Bytes;
 use esker_types::{BucketId, DataId, ManifestId, Sequence, Timestamp, VersionId};

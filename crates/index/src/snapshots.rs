@@ -1,6 +1,5 @@
 //! What commands and queries both need to know of snapshots and forks.
 
-use crate::apply::jobs;
 use crate::keys::{self, RowKind};
 use crate::mirrors;
 use crate::past::{self, Version};
@@ -9,7 +8,7 @@ use crate::records::{
     ScheduleRecord, SnapshotRecord, SnapshotSummary,
 };
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{group_clock, load, records_under, rows_from, undo_jobs};
+use crate::store::{group_clock, jobs, load, records_under, rows_from, undo_jobs};
 use esker_types::{BucketId, Moment, Sequence, SnapshotName, Timestamp};
 use std::cmp::Reverse;
 use std::collections::btree_map::{BTreeMap, Entry};

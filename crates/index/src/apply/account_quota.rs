@@ -4,9 +4,9 @@ use super::{Applied, Context, accounts, done, refuse};
 use crate::command::{PutAccountQuota, QuotaShare, ShareQuotas};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::query::usage::of_account;
 use crate::records::{AccountUsage, BytesElsewhere};
 use crate::rows::{Rows, RowsError};
+use crate::store::accounts::account_usage;
 use crate::store::load;
 use esker_types::{FormatLevel, GroupId};
 
@@ -36,7 +36,7 @@ pub(crate) fn share(context: &mut Context<'_>, command: &ShareQuotas) -> Applied
 fn set(context: &mut Context<'_>, owner: &str, quota: Option<u64>) -> Result<(), RowsError> {
     let (row, elsewhere) = (keys::account_usage(owner), keys::bytes_elsewhere(owner));
     if quota.is_some() {
-        let usage = of_account(context.rows, owner)?;
+        let usage = account_usage(context.rows, owner)?;
         context.save(row, &AccountUsage { quota, ..usage });
         return Ok(());
     }

@@ -3,9 +3,8 @@
 
 use super::Context;
 use crate::keys::{self, REMOVED_ACCOUNT};
-use crate::query::buckets::owns_bucket;
-use crate::query::{ListBatchJobs, QuerySpec as _};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
+use crate::store::accounts::{has_unfinished_batch_job, owns_bucket};
 use crate::store::rows_under;
 use bytes::Bytes;
 use esker_types::FormatLevel;
@@ -19,7 +18,7 @@ pub(super) fn removed_by(changes: &[(String, Option<Bytes>)], level: FormatLevel
 /// Whether the account has a bucket, even a half-created one, a target, or an unfinished batch job. Other jobs end with their bucket.
 pub(super) fn is_in_use(context: &Context<'_>, owner: &str) -> Result<bool, RowsError> {
     if let Ok(account) = owner.parse()
-        && !ListBatchJobs::unfinished(account, 1).answer(context.rows)?.is_empty()
+        && has_unfinished_batch_job(context.rows, account)?
     {
         return Ok(true);
     }

@@ -8,7 +8,7 @@ use crate::records::{
     AclRecord, Attachments, BucketRecord, ObjectRecord, TagsRecord, VersionBody, VersionRecord, are_tags,
     is_acl,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{newest, version};
 use esker_types::{Sequence, VersionId, VersionLock, VersioningState};
 

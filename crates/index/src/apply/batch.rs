@@ -4,12 +4,12 @@ use super::{Applied, Context, accounts, done, or_refuse, refuse};
 use crate::command::{BatchChange, ChangeBatchJob, CreateBatchJob};
 use crate::keys::{self, RowKind};
 use crate::outcome::{Done, Refusal, Step};
-use crate::query::batch::failures;
 use crate::records::{
     BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus as Status, BatchWindow,
     Record as _,
 };
 use crate::rows::{Rows, RowsError};
+use crate::store::jobs::batch_failures;
 use crate::store::load;
 use esker_types::{GroupId, Timestamp};
 use std::ops::ControlFlow;
@@ -129,7 +129,7 @@ pub(crate) fn change(context: &mut Context<'_>, command: &ChangeBatchJob) -> App
                 }
                 return done();
             };
-            let removed = failures(context.rows, id, from, REMOVED_PER_STEP)?;
+            let removed = batch_failures(context.rows, id, from, REMOVED_PER_STEP)?;
             job.failure_rows_from = removed.get(REMOVED_PER_STEP - 1).map(|(task, _)| task + 1);
             for (task, _) in removed {
                 context.rows.delete(keys::batch_failure(id, task));

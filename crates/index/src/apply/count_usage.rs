@@ -1,12 +1,13 @@
 //! Counts what buckets held before their group counted usage, in bounded steps. The bucket's row says how far that is.
 
 use super::usage::{Rank, change_prefix, of_record, top_level};
-use super::{Applied, Context, refuse, uploads};
+use super::{Applied, Context, refuse};
 use crate::command::CountUsage;
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{Amount, Record as _, Usage, VersionRecord};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::data::all_parts;
 use crate::store::{self, newest};
 use bytes::Bytes;
 use esker_types::BucketId;
@@ -62,7 +63,7 @@ fn count_uploads(
     for (row, _) in page {
         let (key, upload) =
             keys::split_upload(&row).ok_or_else(|| RowsError::corrupt(&row, "bad key of an upload"))?;
-        let parts = uploads::all_parts(rows, bucket, upload)?;
+        let parts = all_parts(rows, bucket, upload)?;
         let uploads = Amount { count: 1, bytes: parts.iter().map(|part| part.size).sum() };
         let usage = found.entry(top_level(&key).to_vec()).or_default();
         *usage = *usage + Usage { uploads, ..Usage::default() };

@@ -9,10 +9,9 @@ use super::{Applied, Context, encryption, losses, refuse, stripes};
 use crate::command::{Command, CommandBody, ReclaimStep};
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
-use crate::records::{
-    DataRecord, GarbageItem, GarbageRecord, ManifestBody, ManifestRecord, Record, VersionRecord,
-};
+use crate::records::{DataRecord, GarbageItem, GarbageRecord, ManifestBody, ManifestRecord, VersionRecord};
 use crate::rows::{ReadRows, Rows, RowsError};
+use crate::store::data::{bytes_of, entry_data, references};
 use crate::store::{load, manifest_of};
 use esker_types::{DataId, FormatLevel, ManifestId};
 use std::collections::BTreeSet;
@@ -20,14 +19,6 @@ use std::ops::ControlFlow;
 
 pub(super) fn save_manifest(context: &mut Context<'_>, id: ManifestId, record: &ManifestRecord) {
     context.save(keys::manifest(id), record);
-}
-
-/// How many versions use the manifest.
-pub(crate) fn references(rows: &dyn ReadRows, manifest: ManifestId) -> Result<u64, RowsError> {
-    let row = keys::references(manifest);
-    let Some(value) = rows.get(&row)? else { return Ok(1) };
-    let bytes = <[u8; 8]>::try_from(value.as_ref()).map_err(|_| RowsError::corrupt(&row, "not a count"))?;
-    Ok(u64::from_be_bytes(bytes))
 }
 
 fn set_references(rows: &mut dyn Rows, manifest: ManifestId, count: u64) {
@@ -78,12 +69,6 @@ pub(super) fn release(context: &mut Context<'_>, manifest: ManifestId) -> Result
         }
     }
     Ok(())
-}
-
-/// Wraps around: lengths are what commands say, and the group's counter is modulo 2^64. Shards don't count: their blob's
-/// bytes do, and a backup can leave them out without changing the counter.
-pub(crate) fn bytes_of(data: impl Iterator<Item = (DataId, u64)>) -> u64 {
-    data.filter(|(id, _)| !id.is_shard()).map(|(_, length)| length).fold(0, u64::wrapping_add)
 }
 
 fn add_entry(context: &mut Context<'_>, item: GarbageItem, bytes: u64) {
@@ -154,25 +139,6 @@ pub(crate) fn condemn(context: &mut Context<'_>, data: &[DataId]) -> Applied {
         }
     }
     Ok(Ok(Done::Condemned { held }))
-}
-
-/// The data ids of a garbage entry, with their lengths.
-pub(crate) fn entry_data(
-    rows: &dyn ReadRows,
-    entry: &GarbageRecord,
-) -> Result<Vec<(DataId, u64)>, RowsError> {
-    match &entry.item {
-        GarbageItem::Data(data) => Ok(data.clone()),
-        GarbageItem::Manifest(manifest) => {
-            let row = keys::manifest(*manifest);
-            let record: ManifestRecord =
-                load(rows, &row)?.ok_or_else(|| RowsError::corrupt(&row, "the manifest is missing"))?;
-            Ok(match record.body {
-                ManifestBody::Inline(_) => Vec::new(),
-                ManifestBody::Extents(extents) => extents.iter().map(|e| (e.data, e.length)).collect(),
-            })
-        }
-    }
 }
 
 /// Reclaims the steps in order, as far as one command may. A refusal comes before any change.
@@ -271,12 +237,4 @@ fn next_entry(context: &Context<'_>, number: u64) -> Result<u64, RowsError> {
         ControlFlow::Break(())
     })?;
     Ok(next)
-}
-
-/// A garbage entry's record, for queries.
-pub(crate) fn decode_entry(row: &[u8], value: bytes::Bytes) -> Result<(u64, GarbageRecord), RowsError> {
-    let number = row.get(1..).and_then(|bytes| <[u8; 8]>::try_from(bytes).ok()).map(u64::from_be_bytes);
-    let number = number.ok_or_else(|| RowsError::corrupt(row, "bad garbage key"))?;
-    let record = GarbageRecord::decode(value).map_err(|e| RowsError::corrupt(row, e.to_string()))?;
-    Ok((number, record))
 }

@@ -9,15 +9,15 @@ use crate::command::HoldGarbage;
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::GarbageHold;
-use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{load, records_under};
-use esker_types::Timestamp;
+use crate::rows::{Rows, RowsError};
+use crate::store::data::garbage_holds;
+use crate::store::load;
 
 /// Takes or renews a hold, and removes those that have expired.
 pub(crate) fn hold(context: &mut Context<'_>, holder: u64) -> Applied {
     let (own, now) = (keys::garbage_hold(holder), context.time());
     let (live, expired): (Vec<_>, Vec<_>) =
-        all(context.rows)?.into_iter().partition(|(_, hold)| now < hold.until);
+        garbage_holds(context.rows)?.into_iter().partition(|(_, hold)| now < hold.until);
     let first_entry = match live.iter().find(|(row, _)| *row == own) {
         Some((_, hold)) => hold.first_entry,
         None if live.len() >= HoldGarbage::HOLDS_MAX => refuse!(Refusal::Malformed),
@@ -44,17 +44,8 @@ pub(crate) fn release(context: &mut Context<'_>, holder: u64) -> Applied {
 /// Limits every hold to one lifetime from now, after the group's time was set back.
 pub(super) fn shorten(context: &mut Context<'_>) -> Result<(), RowsError> {
     let latest = context.time().plus_millis(HoldGarbage::LIFETIME_MILLIS);
-    for (row, hold) in all(context.rows)? {
+    for (row, hold) in garbage_holds(context.rows)? {
         context.save(row, &GarbageHold { until: hold.until.min(latest), ..hold });
     }
     Ok(())
-}
-
-/// The number of the first garbage entry that is held at this time.
-pub(crate) fn first_held(rows: &dyn ReadRows, now: Timestamp) -> Result<Option<u64>, RowsError> {
-    Ok(all(rows)?.into_iter().filter(|(_, hold)| now < hold.until).map(|(_, hold)| hold.first_entry).min())
-}
-
-fn all(rows: &dyn ReadRows) -> Result<Vec<(Vec<u8>, GarbageHold)>, RowsError> {
-    records_under(rows, &keys::garbage_holds(), |row| Some(row.to_vec()))
 }

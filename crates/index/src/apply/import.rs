@@ -15,7 +15,8 @@ use crate::records::{
     BucketPhase, BucketRecord, HistoryRecord, ObjectRecord, OriginRecord, SettingKind, VersionAccess,
     VersionBody, VersionRecord,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
+use crate::store::data::all_parts;
 use crate::store::{history, load, rows_under, version};
 use esker_types::version::SEQUENCE_MAX;
 use esker_types::{BucketId, ManifestId, Sequence, VersionId, VersionLock, VersioningState};
@@ -113,7 +114,7 @@ fn of_upload(
 ) -> Checked<ObjectRecord> {
     let id = object.upload;
     let Some(upload) = uploads::find(context.rows, target, id)? else { refuse!(Refusal::NoSuchUpload) };
-    let parts = uploads::all_parts(context.rows, target.bucket, id)?;
+    let parts = all_parts(context.rows, target.bucket, id)?;
     let is_missing =
         |number: &u16| parts.get(usize::from(*number) - 1).is_none_or(|part| part.number != *number);
     let surplus = parts.get(usize::from(object.parts)).map(|part| part.number);

@@ -6,14 +6,10 @@ use crate::keys::{self, RowKind};
 use crate::outcome::{Done, Refusal};
 use crate::records::{JobId, JobRecord, JobState};
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{load, records_under};
+use crate::store::jobs::all;
+use crate::store::load;
 use bytes::Bytes;
 use esker_types::BucketId;
-
-/// All jobs of one kind of row.
-pub(crate) fn all(rows: &dyn ReadRows, kind: RowKind) -> Result<Vec<JobRecord>, RowsError> {
-    Ok(records_under(rows, kind.tag(), |_| Some(()))?.into_iter().map(|((), job)| job).collect())
-}
 
 pub(crate) fn start(context: &mut Context<'_>, command: &StartJob) -> Applied {
     let StartJob { job: id, spec, secret } = command.clone();

@@ -3,7 +3,6 @@
 use super::{Applied, Context, done, or_refuse};
 use crate::command::PutLifecycleWalk;
 use crate::keys;
-use crate::rows::Rows;
 
 pub(crate) fn put_walk(context: &mut Context<'_>, command: &PutLifecycleWalk) -> Applied {
     let PutLifecycleWalk { bucket, walk } = command;

@@ -8,7 +8,7 @@ use crate::change::{Attribute, Change, Configuration};
 use crate::command::{Governance, PutBucketLock, PutLegalHold, PutRetention, Target};
 use crate::outcome::Refusal;
 use crate::records::{BucketPhase, Role};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use esker_types::{
     BucketLock, LegalHold, Retention, RetentionMode, RetentionPeriod, Timestamp, VersionId, VersionLock,
     VersioningState,

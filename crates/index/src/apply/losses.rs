@@ -4,10 +4,10 @@ use super::{Applied, Context, done, refuse};
 use crate::command::RecordLoss;
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{DataRecord, LossRecord, LossState, ManifestBody, UnreadableRecord};
+use crate::records::{DataRecord, LossRecord, LossState, UnreadableRecord};
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{load, manifest_of, rows_under};
-use esker_types::{BlobId, DataId, ManifestId};
+use crate::store::load;
+use esker_types::{BlobId, DataId};
 
 pub(crate) fn record(context: &mut Context<'_>, command: &RecordLoss) -> Applied {
     if command.blobs.len() > RecordLoss::BLOBS_MAX {
@@ -43,20 +43,4 @@ pub(super) fn forget(rows: &mut dyn Rows, data: DataId) -> Result<usize, RowsErr
         }
     }
     Ok(removed)
-}
-
-/// Whether the loss of a manifest, or of any of its data, was accepted.
-pub(crate) fn affect(rows: &dyn ReadRows, manifest: ManifestId) -> Result<bool, RowsError> {
-    // A manifest can name 10,000 parts, and most groups have no loss at all.
-    if rows_under(rows, keys::LOSSES, 1)?.is_empty() {
-        return Ok(false);
-    }
-    let Some(manifest) = manifest_of(rows, manifest)? else { return Ok(true) };
-    let ManifestBody::Extents(extents) = manifest.body else { return Ok(false) };
-    for extent in extents {
-        if rows.get(&keys::loss(extent.data))?.is_some() {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }

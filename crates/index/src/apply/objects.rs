@@ -2,14 +2,15 @@
 
 use super::removal::{Addition, Removal};
 use super::versions::{self, NewVersion};
-use super::{Applied, Context, attachments, data, losses, or_refuse, refuse, staging, usage};
+use super::{Applied, Context, attachments, data, or_refuse, refuse, staging, usage};
 use crate::command::{
     Attachments, CommandBody, CopyCondition, CopyObject, DeleteObject, Governance, NewData, PutObject,
     TaggingDirective, Target,
 };
 use crate::outcome::{Done, Marker, Refusal, SourceCondition, Written};
 use crate::records::{Encryption, ManifestBody, ManifestRecord, ObjectRecord, VersionBody, VersionRecord};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::data::is_lost;
 use crate::store::{newest, open_bucket, stored, tags_of, version};
 use esker_types::limits::PART_NUMBER_MAX;
 use esker_types::{
@@ -171,7 +172,7 @@ pub(crate) fn copy(context: &mut Context<'_>, command: &CopyObject) -> Applied {
     }
     or_refuse!(check_encryption(command, &object));
     if let Some(manifest) = object.manifest
-        && losses::affect(context.rows, manifest)?
+        && is_lost(context.rows, manifest)?
     {
         refuse!(Refusal::SourceDataLost);
     }

@@ -6,7 +6,7 @@ use crate::command::{Governance, Target};
 use crate::keys;
 use crate::outcome::{Marker, Refusal};
 use crate::records::{BucketPhase, BucketRecord, VersionRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{Placed, load, null_sequence};
 use esker_types::{MfaDelete, VersioningState};
 

@@ -11,7 +11,7 @@ use crate::command::{
 use crate::keys;
 use crate::outcome::{Done, Marker, Refusal};
 use crate::records::{BucketRecord, VersionBody, VersionRecord};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, newest};
 use esker_types::Sequence;
 

@@ -10,7 +10,6 @@ use crate::outcome::Refusal;
 use crate::records::{
     DeliveryRecord, Doubt, Failure, Failures, ReplicationProgress, SettingKind, SettingRecord, TargetRecord,
 };
-use crate::rows::Rows;
 use crate::store::load;
 use esker_types::{Sequence, Timestamp, VersioningState};
 

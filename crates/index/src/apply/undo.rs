@@ -6,7 +6,7 @@ use super::{Applied, Context, attachments, data, or_refuse, refuse};
 use crate::command::{CommandBody, Target, UndoKeys, UndoneKey};
 use crate::outcome::{Done, Refusal};
 use crate::records::{Attachments, BucketRecord, ObjectRecord, UndoEffect, VersionBody};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{Stored, newest, stored};
 use esker_types::{Sequence, VersioningState};
 

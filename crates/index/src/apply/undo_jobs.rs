@@ -4,11 +4,11 @@ use super::{Applied, Context, done, or_refuse, refuse, undo};
 use crate::command::{SetUndoState, StartUndo, Target, UndoBatch};
 use crate::keys;
 use crate::outcome::{Done, Refusal};
-use crate::past;
+use crate::past::held_versions;
 use crate::records::{JournalEntry, JournalPage, UndoJob, UndoSpec, UndoState};
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{Placed, load, rows_under, undo_jobs};
-use esker_types::{BucketId, FormatLevel, Moment, ObjectKey, Sequence, VersioningState};
+use crate::store::{load, rows_under, undo_jobs};
+use esker_types::{BucketId, FormatLevel, Sequence, VersioningState};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -186,21 +186,4 @@ impl Holds {
         }
         Ok(held)
     }
-}
-
-/// The versions of a key that were current at one job's goal or base.
-pub(crate) fn held_versions(
-    rows: &dyn ReadRows,
-    bucket: BucketId,
-    key: &ObjectKey,
-    spec: &UndoSpec,
-) -> Result<Vec<Placed>, RowsError> {
-    let mut held = Vec::new();
-    if key.as_str().starts_with(&spec.prefix) {
-        for moment in [spec.goal.moment(), Moment::Sequence(spec.base)] {
-            held.extend(past::last_present(rows, bucket, key.as_bytes(), moment)?);
-        }
-    }
-    held.dedup_by_key(|(made, _)| *made);
-    Ok(held)
 }

@@ -10,16 +10,16 @@ use crate::keys;
 use crate::outcome::{Done, Outcome, OutcomeRecord, Refusal};
 use crate::records::{
     Amount, BucketRecord, CompletedRecord, ManifestBody, ManifestRecord, ObjectRecord, PartPage, PartRecord,
-    PartSummary, Record, UploadRecord, Usage, VersionBody,
+    PartSummary, UploadRecord, Usage, VersionBody,
 };
 use crate::rows::{ReadRows, Rows, RowsError};
+use crate::store::data::{all_parts, part_pages};
 use crate::store::load;
 use esker_types::limits::{OBJECT_BYTES_MAX, PART_BYTES_MIN, PART_NUMBER_MAX, PUT_BYTES_MAX};
 use esker_types::{
     BucketId, Checksum, ChecksumAlgorithm, DataId, Extent, ManifestId, ObjectChecksum, UploadId, VersionLock,
 };
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 pub(crate) fn create(context: &mut Context<'_>, command: &CreateUpload) -> Applied {
     let CreateUpload { target, upload, headers, checksum, attachments, condition_headers } = command;
@@ -107,36 +107,6 @@ fn has_twice(checksums: &[Checksum]) -> bool {
     algorithms.len() < checksums.len()
 }
 
-/// The pages of an upload's parts: row key and parts.
-fn pages(
-    rows: &dyn ReadRows,
-    bucket: BucketId,
-    upload: UploadId,
-) -> Result<Vec<(Vec<u8>, PartPage)>, RowsError> {
-    let prefix = keys::parts(bucket, upload);
-    let mut found = Vec::new();
-    rows.scan(&prefix, &keys::prefix_end(&prefix), &mut |row, value| {
-        found.push((row.to_vec(), value.clone()));
-        ControlFlow::Continue(())
-    })?;
-    found
-        .into_iter()
-        .map(|(row, value)| match PartPage::decode(value) {
-            Ok(page) => Ok((row, page)),
-            Err(e) => Err(RowsError::corrupt(&row, e.to_string())),
-        })
-        .collect()
-}
-
-/// All parts of an upload, by number.
-pub(crate) fn all_parts(
-    rows: &dyn ReadRows,
-    bucket: BucketId,
-    upload: UploadId,
-) -> Result<Vec<PartRecord>, RowsError> {
-    Ok(pages(rows, bucket, upload)?.into_iter().flat_map(|(_, page)| page.parts).collect())
-}
-
 /// Removes the row of an upload.
 pub(super) fn take_row(context: &mut Context<'_>, row: Vec<u8>) -> Result<(), RowsError> {
     let upload: Option<UploadRecord> = load(context.rows, &row)?;
@@ -151,7 +121,7 @@ pub(super) fn take_parts(
     upload: UploadId,
 ) -> Result<Vec<PartRecord>, RowsError> {
     let mut parts = Vec::new();
-    for (row, page) in pages(context.rows, bucket, upload)? {
+    for (row, page) in part_pages(context.rows, bucket, upload)? {
         context.rows.delete(row);
         parts.extend(page.parts);
     }

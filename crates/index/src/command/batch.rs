@@ -5,7 +5,6 @@ use super::family::{Payload, Scope, family};
 use crate::apply::{Applied, Context, batch};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{BatchDefinition, BatchFailure, BatchId, Record as _};
-use crate::rows::Rows;
 use esker_types::FormatLevel;
 
 family! {

@@ -5,7 +5,6 @@ use super::family::{Payload, family};
 use crate::apply::{Applied, Context, deliveries, replication};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{Failure, Position};
-use crate::rows::Rows;
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
 

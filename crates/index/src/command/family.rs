@@ -6,7 +6,6 @@ use super::{CommandBody, Fields};
 use crate::apply::{Applied, Context, refuse};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::Refusal;
-use crate::rows::Rows;
 use esker_types::{DataId, FormatLevel, GroupId};
 
 /// The groups that take a kind of command.

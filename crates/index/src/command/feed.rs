@@ -5,7 +5,6 @@ use super::{CommandBody, Expected, Governance, ObjectCommand, UndoCommand, Uploa
 use crate::apply::{Applied, Context, feed, readers};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{Cause, Position};
-use crate::rows::Rows;
 use esker_types::{BucketId, FormatLevel};
 
 family! {

@@ -6,7 +6,6 @@ use crate::apply::{Applied, Context};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::query::Wire;
 use crate::records::{GroupCount, Record as _, read_nodes, write_nodes};
-use crate::rows::Rows;
 use esker_types::{BucketName, FormatLevel, GroupId, NodeId};
 
 /// Says how many groups should take new buckets. A lower number removes none.

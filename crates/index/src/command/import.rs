@@ -11,7 +11,6 @@ use super::{
 use crate::apply::{Applied, Context, import};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{Encryption, read_version_id, write_version_id};
-use crate::rows::Rows;
 use esker_seal::sealed_length;
 use esker_types::{BucketId, DataId, ETag, FormatLevel, ObjectChecksum, Timestamp, UploadId, VersionId};
 

@@ -5,7 +5,6 @@ use super::family::{Payload, family};
 use crate::apply::{Applied, Context, lifecycle};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{LifecycleWalk, Record as _};
-use crate::rows::Rows;
 use esker_types::{BucketId, FormatLevel};
 
 family! {

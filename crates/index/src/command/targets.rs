@@ -5,7 +5,6 @@ use super::family::{Payload, Scope, family};
 use crate::apply::{Applied, Context, queues, targets};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{ExternalTarget, QueueAttributes, Receipt};
-use crate::rows::Rows;
 use bytes::Bytes;
 use esker_types::FormatLevel;
 

@@ -6,7 +6,6 @@ use crate::apply::{Applied, Context, past, undo_jobs};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::undo::{write_number, write_text};
 use crate::records::{UndoEffect, UndoSpec, UndoState};
-use crate::rows::Rows;
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel};
 

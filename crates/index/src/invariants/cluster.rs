@@ -1,11 +1,11 @@
 //! What must hold of nodes, placement and counters.
 
 use super::ensure;
-use crate::apply::data::{bytes_of, entry_data};
 use crate::command::CommandBody;
 use crate::keys;
 use crate::records::{GarbageRecord, GroupRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::data::{bytes_of, entry_data};
 use crate::store::{load, records_under};
 use esker_types::{DataId, NodeId, NodeState, PlacementGroup};
 use std::collections::{BTreeMap, BTreeSet};

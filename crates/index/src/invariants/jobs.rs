@@ -1,9 +1,9 @@
 //! What must hold of the rows of jobs.
 
-use crate::apply::jobs::all;
 use crate::keys::{self, RowKind};
 use crate::records::JobRecord;
 use crate::rows::{ReadRows, RowsError};
+use crate::store::jobs::all;
 
 /// Each job has one row, of the kind that its state calls for. Their number is bounded, and an unfinished one has its bucket.
 pub(super) fn check(rows: &dyn ReadRows) -> Result<(), String> {

@@ -1,11 +1,11 @@
 //! What buckets count is what their rows say.
 
 use super::{KeyVersions, ensure};
-use crate::apply::uploads::all_parts;
 use crate::apply::usage::{PREFIXES_MAX, top_level};
 use crate::keys;
 use crate::records::{AccountUsage, Amount, BucketPhase, BucketRecord, Record as _, Usage};
 use crate::rows::ReadRows;
+use crate::store::data::all_parts;
 use crate::store::rows_under;
 use esker_types::BucketId;
 use std::collections::BTreeMap;

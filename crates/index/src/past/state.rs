@@ -1,11 +1,12 @@
 //! What a key held as of a sequence (undo 2, 8).
 
 use crate::keys;
-use crate::records::{KeptRecord, Record, RemovedVersion, SnapshotRecord, TraceRecord, VersionRecord};
+use crate::records::{KeptRecord, RemovedVersion, SnapshotRecord, TraceRecord, UndoSpec, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::load;
+use crate::store::scan::decode;
 use bytes::Bytes;
-use esker_types::{BucketId, Moment, Sequence, VersionId};
+use esker_types::{BucketId, Moment, ObjectKey, Sequence, VersionId};
 use std::ops::ControlFlow;
 
 /// A version that was there.
@@ -215,10 +216,6 @@ pub(super) fn resolve(
     Ok(Some(KeyAt { current, changed }))
 }
 
-fn decode<T: Record>(row: &[u8], value: Bytes) -> Result<T, RowsError> {
-    T::decode(value).map_err(|e| RowsError::corrupt(row, e.to_string()))
-}
-
 /// The version that a sequence made.
 fn made_by(
     rows: &dyn ReadRows,
@@ -234,4 +231,21 @@ fn made_by(
         Some(TraceRecord::Was(version)) => Ok(Version::Removed(version)),
         _ => Err(RowsError::corrupt(&row, "the version that became current is unknown")),
     }
+}
+
+/// The versions of a key that were current at one job's goal or base.
+pub(crate) fn held_versions(
+    rows: &dyn ReadRows,
+    bucket: BucketId,
+    key: &ObjectKey,
+    spec: &UndoSpec,
+) -> Result<Vec<(Sequence, VersionRecord)>, RowsError> {
+    let mut held = Vec::new();
+    if key.as_str().starts_with(&spec.prefix) {
+        for moment in [spec.goal.moment(), Moment::Sequence(spec.base)] {
+            held.extend(last_present(rows, bucket, key.as_bytes(), moment)?);
+        }
+    }
+    held.dedup_by_key(|(made, _)| *made);
+    Ok(held)
 }

@@ -1,13 +1,14 @@
 //! Batch jobs (group 0).
 
 use super::QuerySpec;
-use super::scan::{collect, decode};
 use super::spec::BATCH;
 use super::wire::{wire, wire_records};
 use crate::keys;
 use crate::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchStatus};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::jobs::batch_failures;
 use crate::store::load;
+use crate::store::scan::{collect, decode};
 use esker_types::{FormatLevel, Timestamp};
 
 wire_records! { inline: BatchId, BatchJob, BatchDefinition, BatchFailure }
@@ -111,24 +112,10 @@ impl QuerySpec for ListBatchFailures {
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let open = job(rows, self.id)?.filter(|job| !job.status.is_final());
-        open.map(|_| failures(rows, self.id, self.from, self.limit)).transpose()
+        open.map(|_| batch_failures(rows, self.id, self.from, self.limit)).transpose()
     }
 }
 
 fn job(rows: &dyn ReadRows, id: BatchId) -> Result<Option<BatchJob>, RowsError> {
     load(rows, &keys::batch_job(id))
-}
-
-/// Up to `limit` of a job's failed tasks, from task `from` on.
-pub(crate) fn failures(
-    rows: &dyn ReadRows,
-    id: BatchId,
-    from: u64,
-    limit: usize,
-) -> Result<Vec<(u64, BatchFailure)>, RowsError> {
-    let end = keys::prefix_end(&keys::batch_definition(id));
-    collect(rows, &keys::batch_failure(id, from), &end, limit, &mut |row, value| {
-        let task = keys::split_batch_failure(row).ok_or_else(|| RowsError::corrupt(row, "malformed key"))?;
-        Ok(Some((task, decode(row, value.clone())?)))
-    })
 }

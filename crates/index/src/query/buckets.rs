@@ -1,6 +1,5 @@
 //! The directory of bucket names, and the state and settings of buckets.
 
-use super::scan::{bucket_of, collect, decode};
 use super::wire::{wire, wire_records};
 use super::{QuerySpec, Wire};
 use crate::codec::{Malformed, Reader, Writer};
@@ -10,6 +9,7 @@ use crate::records::{
     read_mfa_delete, write_bucket_lock, write_mfa_delete,
 };
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{bucket_of, collect, decode};
 use crate::store::{load, open_bucket};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketLock, BucketName, FormatLevel, MfaDelete, Sequence, VersioningState};
@@ -68,15 +68,6 @@ impl QuerySpec for ListDirectory {
         entries.truncate(limit);
         Ok(DirectoryPage { entries, more })
     }
-}
-
-/// Whether the directory has a name of this owner, in any state.
-pub(crate) fn owns_bucket(rows: &dyn ReadRows, owner: &str) -> Result<bool, RowsError> {
-    let start = keys::directory("");
-    let own = collect(rows, &start, &keys::prefix_end(&start), 1, &mut |row, value| {
-        Ok((decode::<DirectoryEntry>(row, value.clone())?.owner == owner).then_some(()))
-    })?;
-    Ok(!own.is_empty())
 }
 
 /// A page of buckets.

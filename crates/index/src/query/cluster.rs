@@ -1,7 +1,6 @@
 //! The topology, repair work and counters.
 
 use super::QuerySpec;
-use super::scan::{collect, decode};
 use super::wire::{wire, wire_records};
 use crate::keys;
 use crate::records::{
@@ -9,6 +8,7 @@ use crate::records::{
     write_settings,
 };
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode};
 use crate::store::{envelope_counts, load, records_under};
 use esker_types::{ClusterSettings, DataId, FormatLevel, NodeId, PlacementGroup, Timestamp};
 use std::collections::BTreeSet;

@@ -1,12 +1,12 @@
 //! ListObjects and ListObjectsV2: keys whose newest version is an object, by the live-key index.
 
 use super::grouped::group_of;
-use super::scan::key_of;
 use super::wire::wire;
 use super::{KeyFilter, QuerySpec, VersionEntry};
 use crate::keys;
 use crate::live::Step;
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::key_of;
 use crate::store::{newest, open_bucket};
 use esker_types::BucketId;
 use std::ops::Bound;

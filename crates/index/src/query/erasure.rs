@@ -1,7 +1,6 @@
 //! Stripes, staged data, and the state of erasure coding.
 
 use super::QuerySpec;
-use super::scan::{collect, decode};
 use super::wire::{wire, wire_records};
 use crate::keys::{self, RowKind};
 use crate::records::{
@@ -9,6 +8,7 @@ use crate::records::{
     write_code,
 };
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode};
 use crate::store::{erasure, load, records_under};
 use esker_types::{BlobId, Code, DataId, FormatLevel, NodeId, Timestamp};
 

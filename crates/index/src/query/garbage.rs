@@ -2,12 +2,11 @@
 
 use super::QuerySpec;
 use super::wire::wire;
-use crate::apply::data::{decode_entry, entry_data};
-use crate::apply::holds::first_held;
 use crate::command::CommandBody;
 use crate::keys;
 use crate::records::{DataRecord, GroupRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::data::{decode_entry, entry_data, first_held};
 use crate::store::load;
 use esker_types::{DataId, Timestamp};
 use std::ops::ControlFlow;

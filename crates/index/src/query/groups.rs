@@ -1,7 +1,6 @@
 //! The further Raft groups, and what crosses them.
 
 use super::QuerySpec;
-use super::scan::{collect, decode};
 use super::wire::{wire, wire_records};
 use crate::keys::{self, RowKind};
 use crate::records::{
@@ -9,6 +8,7 @@ use crate::records::{
     GroupEntry,
 };
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode};
 use crate::store::{group_entries, load, records_under};
 use esker_types::{BucketName, FormatLevel, GroupId};
 

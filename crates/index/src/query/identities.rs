@@ -1,12 +1,12 @@
 //! Identities, and what changed of them.
 
 use super::QuerySpec;
-use super::scan::decode;
 use super::wire::wire;
 use crate::keys;
 use crate::records::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::load;
+use crate::store::scan::decode;
 use bytes::Bytes;
 use esker_types::FormatLevel;
 use std::ops::ControlFlow;

@@ -2,10 +2,10 @@
 
 use super::QuerySpec;
 use super::wire::{wire, wire_records};
-use crate::apply::jobs::all;
 use crate::keys::{self, RowKind};
 use crate::records::{JobId, JobRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::jobs::all;
 use crate::store::load;
 use esker_types::FormatLevel;
 

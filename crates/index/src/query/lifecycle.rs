@@ -1,11 +1,11 @@
 //! Finds the buckets that have lifecycle rules, unless these are paused or the bucket is filling or a mirror.
 
 use super::QuerySpec;
-use super::scan::collect;
 use super::wire::{wire, wire_records};
 use crate::keys;
 use crate::records::{BucketPhase, LifecycleWalk, Role, SettingKind, SettingRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::collect;
 use crate::store::{history, load, open_bucket};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, FormatLevel, Sequence, VersioningState};

@@ -1,11 +1,11 @@
 //! Lost data.
 
 use super::QuerySpec;
-use super::scan::{collect, decode};
 use super::wire::wire;
 use crate::keys;
 use crate::records::{LossState, UnreadableRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode};
 use esker_types::{BlobId, DataId, FormatLevel};
 
 wire! { LossState: |state, w| state.write(w), |r| LossState::read(r); }

@@ -2,8 +2,8 @@
 //!
 //! A new query is a struct with its [`QuerySpec`] in its family's file, and its name in the list below.
 
-pub(crate) mod batch;
-pub(crate) mod buckets;
+mod batch;
+mod buckets;
 mod clock;
 mod cluster;
 mod current;
@@ -21,13 +21,12 @@ mod losses;
 mod mirrors;
 mod past;
 mod restored;
-mod scan;
 mod snapshots;
 mod spec;
 mod targets;
 mod undo;
 mod uploads;
-pub(crate) mod usage;
+mod usage;
 mod versions;
 mod wire;
 

@@ -1,11 +1,11 @@
 //! Queries about buckets that came from a backup.
 
 use super::QuerySpec;
-use super::scan::{collect, decode};
 use super::wire::{wire, wire_records};
 use crate::keys::{self, RowKind};
 use crate::records::RestoredRecord;
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, BucketName, FormatLevel};
 

@@ -1,6 +1,5 @@
 //! Snapshots, kept versions and forks. An answer is none if the bucket does not exist or is sealed.
 
-use super::scan::{bucket_of, decode, key_of};
 use super::wire::{wire, wire_records};
 use super::{QuerySpec, VersionEntry};
 pub use crate::erase::ErasePlan;
@@ -12,6 +11,7 @@ use crate::records::{
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::snapshots::{self, Showing, pins_from, queued_after};
+use crate::store::scan::{bucket_of, decode, key_of};
 use crate::store::{load, manifest_of, open_bucket, rows_from, stored};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, SnapshotName, Timestamp};

@@ -1,12 +1,12 @@
 //! Queries about targets and queues (changes 11–13). They go to group 0.
 
 use super::QuerySpec;
-use super::scan::{collect, decode};
 use super::wire::{wire, wire_records};
 use crate::keys::{self, RowKind};
 use crate::queue;
 use crate::records::{GroupRecord, MessageRecord, QueueRecord, Receipt, TargetRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode};
 use crate::store::{load, rows_under};
 use esker_types::{FormatLevel, Timestamp};
 

@@ -1,14 +1,14 @@
 //! ListMultipartUploads, ListParts, and uploads that were completed.
 
 use super::grouped::{Item, walk};
-use super::scan::{decode, key_of};
 use super::wire::{wire, wire_records};
 use super::{KeyFilter, QuerySpec, Wire};
-use crate::apply::uploads::all_parts;
 use crate::codec::{Malformed, Reader, Writer};
 use crate::keys;
 use crate::records::{CompletedRecord, PartPage, PartRecord, UploadRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::data::all_parts;
+use crate::store::scan::{decode, key_of};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, FormatLevel, ObjectKey, UploadId};
 use std::ops::ControlFlow;

@@ -1,11 +1,12 @@
 //! What buckets hold.
 
 use super::QuerySpec;
-use super::scan::{bucket_of, collect, decode};
 use super::wire::{wire, wire_records};
 use crate::keys;
 use crate::records::{AccountUsage, BucketPhase, BucketRecord, BucketUsage, Usage, UsageHistory};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::accounts::account_usage;
+use crate::store::scan::{bucket_of, collect, decode};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, BucketName, FormatLevel};
 
@@ -119,21 +120,8 @@ impl QuerySpec for GetAccountUsage {
     type Answer = AccountUsage;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
-        of_account(rows, &self.owner)
+        account_usage(rows, &self.owner)
     }
-}
-
-/// What an account holds: its own row if it has a quota, or else the sum of its buckets.
-pub(crate) fn of_account(rows: &dyn ReadRows, owner: &str) -> Result<AccountUsage, RowsError> {
-    if let Some(usage) = load(rows, &keys::account_usage(owner))? {
-        return Ok(usage);
-    }
-    let start = keys::buckets();
-    let sizes = collect(rows, &start, &keys::prefix_end(&start), usize::MAX, &mut |row, value| {
-        let record: BucketRecord = decode(row, value.clone())?;
-        Ok((record.owner == owner && record.phase != BucketPhase::Sealed).then(|| record.charged_bytes()))
-    })?;
-    Ok(AccountUsage { bytes: sizes.into_iter().fold(0, u64::wrapping_add), quota: None })
 }
 
 fn report_of(usage: &BucketUsage, prefixes: Vec<(String, Usage)>) -> UsageReport {

@@ -1,13 +1,13 @@
 //! One version, and ListObjectVersions: keys in byte order, within a key newest first, objects and markers in that one order.
 
 use super::grouped::{Item, walk};
-use super::scan::{decode, key_of};
 use super::wire::{wire, wire_records};
 use super::{KeyFilter, QuerySpec, Wire};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::keys;
 use crate::records::{BucketRecord, ManifestRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{decode, key_of};
 use crate::store::{acl_of, locate, manifest_of, newest, open_bucket, tags_of, version};
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId, VersioningState};

@@ -1,13 +1,13 @@
 //! Derives which manifests and data are in use. Afterwards no garbage entry and no part names data that a manifest names.
 
 use super::{Note, Repair, decode, field};
-use crate::apply::data::{bytes_of, decode_entry, entry_data};
 use crate::keys::{self, RowKind};
 use crate::records::{
     DataRecord, EnvelopeCount, GarbageItem, GarbageRecord, LossRecord, ManifestBody, ManifestRecord,
     PartPage, UploadRecord,
 };
 use crate::rows::RowsError;
+use crate::store::data::{bytes_of, decode_entry, entry_data};
 use crate::store::{load, version_in};
 use esker_seal::Envelope;
 use esker_types::{DataId, ManifestId, Timestamp};

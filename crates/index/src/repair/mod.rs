@@ -34,6 +34,7 @@ use crate::keys::{self, RowKind};
 use crate::records::{GroupRecord, Record, SettingKind};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
+use crate::store::scan::decode;
 use bytes::Bytes;
 use esker_types::{BlobId, BucketId, BucketName, CHUNK_BYTES, FormatLevel, GroupId};
 use std::collections::BTreeMap;
@@ -347,10 +348,6 @@ impl<'a> Repair<'a> {
             Ok(())
         })
     }
-}
-
-fn decode<T: Record>(row: &[u8], value: Bytes) -> Result<T, RowsError> {
-    T::decode(value).map_err(|error| RowsError::corrupt(row, error.to_string()))
 }
 
 fn malformed(row: &[u8]) -> RowsError {

@@ -9,10 +9,15 @@ use std::collections::{BTreeMap, VecDeque};
 /// Folders in `crates/`.
 const CRATES: [&str; 7] = ["cli", "client", "gateway", "jobs", "node", "objects", "server"];
 
+/// In `index`, commands and their handlers import each other by design. Only these imports are forbidden.
+const APART_IN_INDEX: [(&str, &str); 4] =
+    [("query", "apply"), ("apply", "query"), ("store", "apply"), ("store", "query")];
+
 /// For each module, the modules that it imports, and the first file and line where it does.
 type Graph<'a> = BTreeMap<&'a str, BTreeMap<&'a str, (&'a File, usize)>>;
 
-/// Findings: each cycle, and each glob import through the crate root, which would hide one.
+/// Findings: each cycle, and each glob import through the crate root, which would hide one; imports between modules that
+/// stay apart.
 pub(super) fn check(repo: &Repo) -> Vec<Finding> {
     let mut findings = Vec::new();
     for name in CRATES {
@@ -32,6 +37,14 @@ pub(super) fn check(repo: &Repo) -> Vec<Finding> {
             );
             findings.push(file.finding(line, what));
             graph.entry(cycle[0]).or_default().remove(cycle[1]);
+        }
+    }
+    let index = graph(repo, "crates/index/src/", &mut findings);
+    for (from, to) in APART_IN_INDEX {
+        if let Some((file, line)) = index.get(from).and_then(|imports| imports.get(to)) {
+            findings.push(
+                file.finding(*line, format!("{from} must not import {to}; move what they share into store")),
+            );
         }
     }
     findings
@@ -135,6 +148,16 @@ mod tests {
     crates/gateway/src/b.rs:1 imports a"]
         );
         assert!(findings("index", &files).is_empty(), "the rule is for some crates only");
+    }
+
+    #[test]
+    fn queries_and_handlers_of_the_index_stay_apart() {
+        let check = |query, apply| {
+            findings("index", &[("query/x.rs", query), ("apply/mod.rs", apply), ("store.rs", "")]).concat()
+        };
+        assert_eq!(check("use crate::store;", "use crate::store;"), "");
+        assert!(check("use crate::apply::f;", "").contains("query/x.rs:1: query must not import apply"));
+        assert!(check("", "use super::query;").contains("apply/mod.rs:1: apply must not import query"));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::command::{PutReport, SetErasure};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{ErasureRecord, NodeRecord, ReportRecord, ReportSource};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::erasure;
 use esker_types::{ErasureMode, ErasureSettings, FormatLevel, NodeRole};
 

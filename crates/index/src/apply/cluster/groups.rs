@@ -1,12 +1,13 @@
 //! The list of further groups, and the buckets that are assigned to groups (scale 1, 2, 25).
 
 use super::changed;
-use crate::apply::{Applied, Context, done, holds, refuse};
+use crate::apply::{Applied, Context, done, refuse};
 use crate::command::{AssignBucket, ChangeGroup, CommandBody, GroupChange, GroupChoice};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{Assignment, GroupCount, GroupEntry, GroupPhase, NodeRecord};
 use crate::rows::{ReadRows, Rows, RowsError};
+use crate::store::data::first_held;
 use crate::store::{group_entries, load};
 use esker_types::{GroupId, NodeId, NodeRole};
 use std::collections::BTreeSet;
@@ -54,7 +55,7 @@ pub(crate) fn change(context: &mut Context<'_>, command: &ChangeGroup) -> Applie
             let mut new = GroupEntry { holders, voters: sorted(voters), ..old.clone() };
             if !new.is_open() {
                 // A backup holds the garbage of the groups that were open when it began (scale 11).
-                let is_held = holds::first_held(context.rows, context.time())?.is_some();
+                let is_held = first_held(context.rows, context.time())?.is_some();
                 new.phase =
                     if new.has_wanted_voters() && !is_held { GroupPhase::Open } else { GroupPhase::Growing };
             }

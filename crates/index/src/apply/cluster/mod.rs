@@ -10,7 +10,7 @@ use crate::command::CommandBody;
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{NodeRecord, PlacementState, TopologyRecord};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, records_under};
 use esker_types::{ClusterSettings, FormatLevel, NodeId, PlacementGroup};
 use std::collections::BTreeMap;

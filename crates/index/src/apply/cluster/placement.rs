@@ -12,7 +12,7 @@ use crate::command::{CommandBody, PlacementProgress, PlannedMove, SplitPlacement
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{MovesRecord, NodeRecord, PlacementState, TopologyRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use esker_types::{Fence, FormatLevel, NodeId, NodeRole, NodeState, PlacementEpoch, PlacementGroup};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,7 +10,6 @@ use crate::command::{
 };
 use crate::outcome::Refusal;
 use crate::records::{BucketRecord, ChangedVersion, Event, MirrorLink, MirroredChange, VersionEvent};
-use crate::rows::Rows;
 use crate::store;
 use esker_types::{BucketId, Sequence, VersionId, VersionLock, VersioningState};
 

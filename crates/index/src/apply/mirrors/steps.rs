@@ -6,7 +6,7 @@ use crate::command::{AdvanceMirror, MirrorStep};
 use crate::keys;
 use crate::outcome::{Done, Marker, Refusal};
 use crate::records::{CopiedItem, MirrorLink, MirrorStage, Position, SourceSettings};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 
 type Outcomes = Vec<Result<Marker, Refusal>>;
 

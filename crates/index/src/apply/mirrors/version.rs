@@ -1,7 +1,7 @@
 //! Checks a version that a source has sent, and gives it its data on the mirror (changes 17, 21).
 
 use super::Checked;
-use crate::apply::{Context, data, losses, or_refuse, refuse, uploads};
+use crate::apply::{Context, data, or_refuse, refuse, uploads};
 use crate::command::Target;
 use crate::keys;
 use crate::outcome::Refusal;
@@ -9,7 +9,7 @@ use crate::records::{
     Attachments, BucketRecord, Encryption, LossRecord, ManifestBody, ManifestRecord, MirroredVersion,
     ObjectRecord, VersionBody,
 };
-use crate::rows::Rows;
+use crate::store::data::{all_parts, is_lost};
 use crate::store::{manifest_of, stored};
 use esker_seal::{Envelope, opened_length};
 use esker_types::limits::{OBJECT_BYTES_MAX, PART_NUMBER_MAX};
@@ -87,7 +87,7 @@ fn share(
     let Some((other, manifest)) = other.and_then(|other| Some((other, other.manifest?))) else {
         refuse!(Refusal::NoSuchVersion)
     };
-    if losses::affect(context.rows, manifest)? {
+    if is_lost(context.rows, manifest)? {
         refuse!(Refusal::NoSuchVersion);
     }
     data::retain(context, manifest)?;
@@ -104,7 +104,7 @@ fn assemble(
     given: &ManifestRecord,
 ) -> Checked<Data> {
     let Some(upload) = uploads::find(context.rows, target, id)? else { refuse!(Refusal::NoSuchUpload) };
-    let parts = uploads::all_parts(context.rows, target.bucket, id)?;
+    let parts = all_parts(context.rows, target.bucket, id)?;
     let own = upload.attachments.envelope().cloned().map(Box::new);
     let ManifestBody::Extents(extents) = &given.body else { refuse!(Refusal::Malformed) };
     let are_staged = parts.iter().map(|part| part.size).eq(extents.iter().map(|extent| extent.length));

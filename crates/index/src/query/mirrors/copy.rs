@@ -5,13 +5,13 @@ use super::{PAGE_BYTES, PAGE_ITEMS, feed_for, read_items};
 use crate::feed::{Feed, PositionError};
 use crate::keys::{self, RowKind};
 use crate::past;
-use crate::query::scan::{collect, decode, key_of};
 use crate::query::wire::wire;
 use crate::query::{QuerySpec, Wire};
 use crate::records::{
     BucketRecord, CopiedItem, CopyCursor, CopyNext, KeptRecord, Position, RemovalRecord, TraceRecord,
 };
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode, key_of};
 use crate::store::{load, number, open_bucket, rows_from};
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
 

@@ -1,9 +1,9 @@
 //! A present or kept version as its mirror needs it.
 
-use crate::apply::{data, losses};
 use crate::keys;
 use crate::records::{ManifestBody, MirroredVersion, ObjectRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::data::{is_lost, references};
 use crate::store::{Stored, acl_of, manifest_of, rows_from, stored, version_in};
 use esker_types::{BucketId, ObjectKey, Sequence};
 
@@ -32,11 +32,11 @@ pub(super) fn mirrored(
     let acl = if is_kept { foreign_acl } else { acl_of(rows, bucket, key, sequence, &record)? };
     let (mut manifest, mut shares) = (None, None);
     if let Some((object, id)) = record.object().and_then(|object| Some((object, object.manifest?)))
-        && !losses::affect(rows, id)?
+        && !is_lost(rows, id)?
     {
         manifest = manifest_of(rows, id)?;
         let is_stored = manifest.as_ref().is_some_and(|it| matches!(it.body, ManifestBody::Extents(_)));
-        if is_stored && data::references(rows, id)? > 1 {
+        if is_stored && references(rows, id)? > 1 {
             shares = sharer(rows, bucket, (key.as_bytes(), sequence), object, earlier)?;
         }
     }

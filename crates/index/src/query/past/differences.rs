@@ -3,10 +3,10 @@
 use super::View;
 use super::lists::{LOOKED_AT_MAX, text};
 use crate::past::{self, Basis, Next, Version, Walk};
-use crate::query::scan::key_of;
 use crate::query::{Difference, DifferencesPage};
 use crate::records::ObjectRecord;
-use crate::rows::{ReadRows, RowsError};
+use crate::rows::RowsError;
+use crate::store::scan::key_of;
 use esker_types::{ETag, Moment, Sequence};
 
 type Current = (Sequence, Version);

@@ -5,10 +5,10 @@ use super::{PastEntry, PastError, PastVersion};
 use crate::keys;
 use crate::past::{self, Basis, Version};
 use crate::query::VersionEntry;
-use crate::query::scan::key_of;
 use crate::records::{BucketRecord, TraceRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::snapshots::is_pinned;
+use crate::store::scan::key_of;
 use crate::store::{indexed_sequence, load, manifest_of, null_sequence, open_bucket, tags_of};
 use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
 

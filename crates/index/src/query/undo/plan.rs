@@ -2,11 +2,11 @@
 
 use crate::command::CommandBody;
 use crate::keys;
-use crate::query::scan::{collect, decode};
 use crate::query::wire::wire;
 use crate::query::{Difference, ListDifferences, ListRecoverable, PastEntry, QuerySpec as _};
 use crate::records::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::store::scan::{collect, decode};
 use crate::store::stored;
 use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
 

@@ -5,12 +5,12 @@ use crate::rows::{ReadRows, RowsError};
 use esker_types::{BucketId, ObjectKey};
 use std::ops::ControlFlow;
 
-pub(super) fn key_of(row: &[u8], bytes: Vec<u8>) -> Result<ObjectKey, RowsError> {
+pub(crate) fn key_of(row: &[u8], bytes: Vec<u8>) -> Result<ObjectKey, RowsError> {
     let text = String::from_utf8(bytes).map_err(|_| RowsError::corrupt(row, "the key is not UTF-8"))?;
     ObjectKey::parse(text).map_err(|e| RowsError::corrupt(row, e.to_string()))
 }
 
-pub(super) fn decode<T: Record>(row: &[u8], value: bytes::Bytes) -> Result<T, RowsError> {
+pub(crate) fn decode<T: Record>(row: &[u8], value: bytes::Bytes) -> Result<T, RowsError> {
     T::decode(value).map_err(|e| RowsError::corrupt(row, e.to_string()))
 }
 
@@ -18,7 +18,7 @@ pub(super) fn decode<T: Record>(row: &[u8], value: bytes::Bytes) -> Result<T, Ro
 type Keep<'a, T> = dyn FnMut(&[u8], &bytes::Bytes) -> Result<Option<T>, RowsError> + 'a;
 
 /// Collects rows of `start..end` that `keep` turns into something, until there are `most` or the rows end.
-pub(super) fn collect<T>(
+pub(crate) fn collect<T>(
     rows: &dyn ReadRows,
     start: &[u8],
     end: &[u8],
@@ -44,7 +44,7 @@ pub(super) fn collect<T>(
 }
 
 /// The bucket that a row is of.
-pub(super) fn bucket_of(row: &[u8]) -> Result<BucketId, RowsError> {
+pub(crate) fn bucket_of(row: &[u8]) -> Result<BucketId, RowsError> {
     let bucket = row.get(1..).and_then(|bytes| <[u8; 8]>::try_from(bytes).ok()).map(u64::from_be_bytes);
     bucket.map(BucketId).ok_or_else(|| RowsError::corrupt(row, "bad bucket key"))
 }

@@ -1,4 +1,9 @@
-//! Typed access to rows: records by key, and the few lookups that both `apply` and `query` need.
+//! Typed access to rows: records by key, and the lookups that both `apply` and `query` need.
+
+pub(crate) mod accounts;
+pub(crate) mod data;
+pub(crate) mod jobs;
+pub(crate) mod scan;
 
 use crate::clock::GroupClock;
 use crate::keys;
