@@ -165,3 +165,20 @@ async fn a_bucket_that_replicates_takes_no_replicas_and_keeps_its_versioning() {
     suspend().await.expect(200);
     assert_eq!(pair.put_rules(&Keys::root(), &role("far"), "copy").await.error(), (400, "InvalidRequest"));
 }
+
+#[tokio::test]
+async fn a_store_in_the_future_replicates_a_lock_that_still_binds_by_the_clock() {
+    let (pair, century) = (Pair::start().await, std::time::Duration::from_secs(36_500 * 86_400));
+    let lock =
+        "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
+    pair.source.clock.advance(century);
+    pair.source.clock.set_local_lag(century);
+    pair.source.objects.identities.look_now().await;
+    pair.source.configure("/photos?object-lock", lock).send().await.expect(200);
+    pair.far.configure("/copy?object-lock", lock).send().await.expect(200);
+    pair.put_rules(&Keys::root(), &role("far"), "copy").await.expect(200);
+    let put = pair.source.checked("PUT", "/photos/key", "x").header("x-amz-object-lock-mode", "COMPLIANCE");
+    put.header("x-amz-object-lock-retain-until-date", "2100-01-01T00:00:00Z").send().await.expect(200);
+    assert_eq!(pair.settled("key").await, "COMPLETED");
+    assert_eq!(pair.far.get("/copy/key").send().await.header("x-amz-object-lock-mode"), Some("COMPLIANCE"));
+}

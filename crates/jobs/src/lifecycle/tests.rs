@@ -7,12 +7,14 @@ use esker_cluster::topology::Topology;
 use esker_env::{Clock as _, ManualClock, SeededRandom};
 use esker_index::command::{
     AdjustTime, CommandBody, CreateUpload, DeleteObject, NewData, NewObject, OpenBucket, PutBucketSetting,
-    PutObject, PutReplication, PutTags, PutVersioning, RaiseLevel, ReplicationRules, Target,
+    PutLifecycleWalk, PutObject, PutReplication, PutTags, PutVersioning, RaiseLevel, ReplicationRules,
+    Target,
 };
 use esker_index::outcome::Outcome;
 use esker_index::query::{
     Detail, GetVersion, KeyFilter, ListUploads, ListVersions, SettingKind, VersionEntry,
 };
+use esker_index::records::LifecycleWalk;
 use esker_rpc::testing::{self, MemoryMetadata};
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_s3::lifecycle::{Action, Below, Content, KeyHistory, TransitionMinimum, VersionFacts};
@@ -409,5 +411,31 @@ async fn rules_count_the_time_that_a_store_runs_but_not_its_unconfirmed_downtime
         world.run(AdjustTime::Tick).await;
         world.work().await;
         assert_eq!(world.versions().await.len(), left);
+    }
+}
+
+#[tokio::test]
+async fn a_store_in_the_future_applies_rules_by_the_clock_whenever_its_last_walk_was() {
+    let (mut world, year) = (World::new().await, Duration::from_secs(365 * 86_400));
+    world.configure(&configuration(&[0])).await;
+    world.put("a", 0).await;
+    world.clock.advance(year);
+    let query = ListLifecycleBuckets { after: None, limit: 1 };
+    let LifecycleBucket { settings, sequence, versions, .. } =
+        world.job.proposer.ask(GROUP, query).await.expect("it is answered")[0];
+    let walk = LifecycleWalk {
+        settings,
+        began: world.clock.now(),
+        sequence,
+        versions,
+        next_due: None,
+        position: None,
+    };
+    world.run(PutLifecycleWalk { bucket: BUCKET, walk }).await;
+    world.clock.set_local_lag(year);
+    for left in [1, 0] {
+        world.work().await;
+        assert_eq!(world.versions().await.len(), left);
+        world.clock.advance(Duration::from_micros(3 * DAY));
     }
 }

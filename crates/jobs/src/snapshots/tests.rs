@@ -8,7 +8,8 @@ use esker_index::command::{
 };
 use esker_index::query::ListSnapshots;
 use esker_index::records::Schedule;
-use esker_rpc::testing::MemoryMetadata;
+use esker_rpc::testing::{MemoryMetadata, MetadataDelegate};
+use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_types::{BucketName, ETag, ObjectKey, WriteCondition};
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ const DAY: u32 = 86_400;
 
 struct World {
     clock: Arc<ManualClock>,
+    metadata: Arc<MemoryMetadata>,
     job: Snapshots,
 }
 
@@ -30,8 +32,8 @@ impl World {
     async fn new(count: u16, lock_seconds: Option<u32>) -> World {
         let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
         let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = Proposer::new(metadata, clock.clone(), Arc::new(SeededRandom::new(1)));
-        let world = World { clock, job: Snapshots::new(GROUP, proposer, Duration::from_secs(10)) };
+        let proposer = Proposer::new(metadata.clone(), clock.clone(), Arc::new(SeededRandom::new(1)));
+        let world = World { clock, metadata, job: Snapshots::new(GROUP, proposer, Duration::from_secs(10)) };
         world.commit(RaiseLevel { level: FormatLevel::Five }).await;
         let (bucket, owner) = (BucketName::parse("bucket").expect("a name"), "root".to_owned());
         world
@@ -157,4 +159,38 @@ async fn a_schedule_pauses_once_its_author_is_removed_until_somebody_else_sets_i
     }
     world.change(set_by("111122223333")).await;
     assert_eq!(world.round(0).await.0, daily(&[2, 4]));
+}
+
+/// Holds back the expiry in [`BUCKET`], as a leader does whose time is ahead of the clock.
+struct HoldsBack(Arc<MemoryMetadata>);
+
+#[async_trait]
+impl MetadataDelegate for HoldsBack {
+    fn inner(&self) -> &dyn Metadata {
+        &*self.0
+    }
+
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        if proposal.body
+            == CommandBody::from(ChangeSnapshots { bucket: BUCKET, change: SnapshotChange::Expire })
+        {
+            return Err(MetadataError::Unavailable("the time is ahead".to_owned()));
+        }
+        self.inner().propose(group, proposal).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bucket_whose_expiry_is_held_back_does_not_cost_the_next_its_snapshot() {
+    let mut world = World::new(1, None).await;
+    let (bucket, next, owner) = (BucketId(2), BucketName::parse("next").expect("a name"), "root".to_owned());
+    world.commit(OpenBucket { bucket, name: next, owner, lock: None, settings: vec![], origin: None }).await;
+    let schedule = Some(Schedule { every_seconds: DAY, count: 1, lock_seconds: None });
+    let change = SnapshotChange::Schedule { name: name("daily"), schedule, may_drop: false, author: None };
+    world.commit(ChangeSnapshots { bucket, change }).await;
+    let metadata = Arc::new(HoldsBack(world.metadata.clone()));
+    world.job.proposer = Proposer::new(metadata, world.clock.clone(), Arc::new(SeededRandom::new(2)));
+    assert!(world.job.round(&ClusterView::new(Topology::default())).await.is_err());
+    let listed = world.job.proposer.ask(GROUP, ListSnapshots { bucket, key: None }).await;
+    assert_eq!(listed.expect("it answers").expect("it exists").snapshots.len(), 1);
 }

@@ -59,6 +59,14 @@ mod tests {
         }
     }
 
+    #[test]
+    fn it_follows_a_time_that_was_set_back_but_not_a_stale_reading() {
+        let (floor, day) = (Floor::default(), Timestamp::from_millis(86_400_000));
+        floor.rise(day, at(0));
+        assert_eq!(floor.rise(Timestamp(day.0 - 5_000), at(0)), day);
+        assert_eq!(floor.rise(Timestamp(5_000), at(0)), Timestamp(5_000));
+    }
+
     proptest! {
         /// A right clock is never overtaken, unless what was applied had been ahead of it.
         #[test]
