@@ -6,15 +6,15 @@ use crate::delivery;
 use crate::feed::{self, Feed};
 use crate::keys::{self, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, DeliveryRecord, GroupRecord, HistoryRecord, ReaderRecord, ReaderState, Record,
-    RestoredRecord, Role, SettingKind,
+    BucketPhase, BucketRecord, DeliveryRecord, GroupRecord, HistoryRecord, QueueAttributes, ReaderRecord,
+    ReaderState, Record, RestoredRecord, Role, SettingKind, TargetKind, TargetRecord,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{history, load, records_under};
 use esker_types::{BucketId, BucketName, Sequence};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The buckets in which something waits for the operator.
+/// The buckets and queues in which something waits for the operator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Suspended {
     /// Their lifecycle rules are paused.
@@ -23,6 +23,8 @@ pub struct Suspended {
     pub readers: BTreeSet<BucketName>,
     /// Their notifications or replications are paused.
     pub deliveries: BTreeSet<BucketName>,
+    /// Their messages no longer expire. Each id comes with its earlier retention, in seconds.
+    pub queues: BTreeMap<String, u32>,
 }
 
 /// Changes the restored rows of a group that has the newest format level, and adds its buckets to `suspended`. Deterministic,
@@ -44,6 +46,21 @@ pub fn suspend(rows: &mut dyn Rows, suspended: &mut Suspended) -> Result<(), Row
         suspended.lifecycle.extend(restored.pauses_lifecycle.then(|| record.name.clone()));
         suspended.readers.extend(bucket.expire_readers()?.then(|| record.name.clone()));
         suspended.deliveries.extend(bucket.interrupt_deliveries()?.then(|| record.name.clone()));
+    }
+    let tag = RowKind::Target.tag();
+    let targets: Vec<(String, TargetRecord)> =
+        records_under(rows, tag, |row| String::from_utf8(row[tag.len()..].to_vec()).ok())?;
+    for (id, mut target) in targets {
+        if let TargetKind::Queue(queue) = &mut target.kind
+            && queue.messages > 0
+        {
+            let earlier = std::mem::replace(
+                &mut queue.attributes.retention_seconds,
+                QueueAttributes::RESTORED_RETENTION_SECONDS,
+            );
+            rows.put(keys::target(&id), target.encode(group.level));
+            suspended.queues.insert(id, earlier);
+        }
     }
     Ok(())
 }

@@ -47,6 +47,8 @@ struct Paused {
     lifecycle: Vec<String>,
     readers: Vec<String>,
     deliveries: Vec<String>,
+    /// The queues whose messages no longer expire, with their earlier retention in seconds.
+    queues: BTreeMap<String, u32>,
 }
 
 impl fmt::Display for Paused {
@@ -67,6 +69,12 @@ impl fmt::Display for Paused {
             if !buckets.is_empty() {
                 writeln!(f, "  {state} in {}. {remedy}.", buckets.join(", "))?;
             }
+        }
+        for (queue, seconds) in &self.queues {
+            writeln!(
+                f,
+                "  The queue {queue} keeps its messages until you set its MessageRetentionPeriod, which was {seconds}."
+            )?;
         }
         Ok(())
     }
@@ -144,7 +152,10 @@ impl Report {
         let names = |buckets: &BTreeSet<BucketName>| buckets.iter().map(ToString::to_string).collect();
         let [lifecycle, readers, deliveries] =
             [&suspended.lifecycle, &suspended.readers, &suspended.deliveries].map(names);
-        Report { paused: Some(Paused { lifecycle, readers, deliveries }), ..self }
+        Report {
+            paused: Some(Paused { lifecycle, readers, deliveries, queues: suspended.queues.clone() }),
+            ..self
+        }
     }
 
     /// Lists the versions and uploads that use missing data.

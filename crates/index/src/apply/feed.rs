@@ -10,9 +10,10 @@ use crate::mirrors;
 use crate::outcome::{Done, Step};
 use crate::records::{
     BucketRecord, ChangeRecord, ChangedVersion, Event, FeedPhase, FeedRecord, Position, ReaderRecord,
-    ReaderState, TagsRecord, VersionEvent,
+    ReaderState, RestoredRecord, TagsRecord, VersionEvent,
 };
 use crate::rows::{Rows, RowsError};
+use crate::store::load;
 use esker_types::{BucketId, Sequence, Timestamp};
 
 /// Takes a sequence for a change of tags, an ACL or a lock, if the bucket ever had a feed. Other buckets give them none, as
@@ -136,6 +137,9 @@ pub(crate) fn trim(context: &mut Context<'_>, command: &TrimFeed) -> Applied {
     let Some(mut feed) = Feed::load(context.rows, id, &bucket)?.filter(|feed| feed.is_open) else {
         return Ok(Ok(Done::Step(Step::Finished)));
     };
+    if has_restored_backlog(context, &feed)? {
+        return Ok(Ok(Done::Step(Step::Finished)));
+    }
     let is_old = |date: Timestamp| date.plus_millis(u64::from(command.keep_seconds) * 1000) <= now;
     let slowest = expire_readers(context, &feed, is_old)?;
     if bucket.mirror.keeps_removed {
@@ -158,6 +162,18 @@ pub(crate) fn trim(context: &mut Context<'_>, command: &TrimFeed) -> Applied {
         context.save_bucket(id, &bucket);
     }
     Ok(Ok(Done::Step(if due.len() == TrimFeed::CHANGES_MAX { Step::More } else { Step::Finished })))
+}
+
+/// Whether a reader may still read changes from a backup. Their age counts from the first change after the restore, since the
+/// feed does not grow until then.
+fn has_restored_backlog(context: &Context<'_>, feed: &Feed) -> Result<bool, RowsError> {
+    let restored: Option<RestoredRecord> = load(context.rows, &keys::restored(feed.bucket))?;
+    let Some(restored) = restored.filter(|_| context.traces != Traces::Omitted) else { return Ok(false) };
+    let since = feed.date_after(context.rows, restored.sequence)?;
+    Ok(feed::readers(context.rows, feed.bucket)?.iter().any(|(_, reader)| {
+        (feed.record.start.sequence..restored.sequence).contains(&reader.position.sequence)
+            && since.is_none_or(|date| reader.expires_at(date) > context.expiry_time())
+    }))
 }
 
 /// Expires the readers that lag too long. Returns the position of the slowest of the others.

@@ -166,11 +166,14 @@ impl QueueRecord {
 impl QueueAttributes {
     /// Longest visibility timeout: 12 hours.
     pub const VISIBILITY_SECONDS_MAX: u32 = 12 * 3600;
+    /// The retention of a queue that was restored with messages: 68 years, the most that a signed 32-bit integer holds.
+    pub const RESTORED_RETENTION_SECONDS: u32 = u32::MAX / 2;
 
-    /// Whether all are in the ranges that SQS allows.
+    /// Whether all are in the ranges that SQS allows, or as a restore left them.
     pub fn is_valid(&self) -> bool {
         self.visibility_seconds <= QueueAttributes::VISIBILITY_SECONDS_MAX
-            && (60..=14 * 24 * 3600).contains(&self.retention_seconds)
+            && ((60..=14 * 24 * 3600).contains(&self.retention_seconds)
+                || self.retention_seconds == QueueAttributes::RESTORED_RETENTION_SECONDS)
             && self.wait_seconds <= 20
     }
 

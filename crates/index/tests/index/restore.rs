@@ -1,12 +1,16 @@
 //! What a restore suspends, and how that ends.
 
-use crate::support::deliveries::{HOOK, deliveries, notify, replicate};
+use crate::support::deliveries::{
+    HOOK, QUEUE, create_queue, deliveries, notify, on_queue, on_target, queue, replicate, send,
+};
 use crate::support::feed::{follow, status};
 use crate::support::golden::{answer_at, pinned, query, record_at};
 use crate::support::mirrors;
 use crate::support::requests::{BUCKET, group_at, put};
 use crate::support::rows::Group;
-use esker_index::command::{MirrorChange, NewData, PutBucketSetting, PutHistory};
+use esker_index::command::{
+    MirrorChange, NewData, PutBucketSetting, PutHistory, QueueChange, TargetChange, TrimFeed,
+};
 use esker_index::query::{Answer, GetRestored, ListLifecycleBuckets, ListPausedByRestore};
 use esker_index::records::{ReaderState, RestoredRecord, SettingKind};
 use esker_index::restore::{Suspended, suspend};
@@ -73,6 +77,43 @@ fn named_readers_expire_and_only_a_replications_backlog_becomes_a_scan() {
     let backlogs =
         deliveries(&group).into_iter().map(|it| (it.unread, it.replication.map(|it| it.exact_from)));
     assert_eq!(backlogs.collect::<Vec<_>>(), [(1, None), (0, Some(feed.end.sequence))]);
+}
+
+/// Lets eight days pass without a jump of the clock. Returns how many changes and messages are left then.
+fn events_after_eight_days(group: &mut Group) -> (u64, u64) {
+    for _ in 0..16 {
+        group.now = group.now.plus_millis(12 * 3600 * 1000);
+        group.run(TrimFeed { bucket: BUCKET, keep_seconds: 3600 }.into()).expect("it is trimmed");
+        group.run(on_queue(QueueChange::Trim)).expect("it is trimmed");
+    }
+    let feed = status(group);
+    (feed.end.sequence.0 - feed.start.sequence.0, queue(group).expect("it exists").messages)
+}
+
+#[test]
+fn restored_events_expire_only_once_the_store_is_in_use_again() {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Enabled);
+    for body in
+        [create_queue(QUEUE), send(2), notify(&[HOOK], "rules").into(), put("old", NewData::Empty).into()]
+    {
+        group.run(body).expect("it is applied");
+    }
+    let earlier = restore(&mut group).queues[QUEUE];
+    let configure = |retention_seconds| {
+        on_target(
+            QUEUE,
+            TargetChange::ConfigureQueue {
+                visibility_seconds: Some(1),
+                retention_seconds,
+                wait_seconds: None,
+            },
+        )
+    };
+    group.run(configure(None)).expect("other attributes can be set");
+    assert_eq!(events_after_eight_days(&mut group), (1, 2));
+    group.run(configure(Some(earlier))).expect("it is set");
+    group.run(put("new", NewData::Empty).into()).expect("it is put");
+    assert_eq!(events_after_eight_days(&mut group), (0, 0));
 }
 
 #[test]
