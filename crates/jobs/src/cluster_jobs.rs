@@ -3,11 +3,13 @@
 use crate::request::{Family, Filter, Steer, visible};
 use async_trait::async_trait;
 use esker_access::Action;
-use esker_client::api::jobs::{Job, JobPage, JobStatus, LIFECYCLE};
+use esker_client::api::jobs::{Job, JobPage, JobStatus, LIFECYCLE, SNAPSHOTS};
 use esker_cluster::stripe::NodeReport;
 use esker_index::command::{PutHistory, SetErasure};
 use esker_index::outcome::Refusal;
-use esker_index::query::{GetErasureStatus, GetGroupSummary, GetTopology, ListPausedByRestore};
+use esker_index::query::{
+    GetErasureStatus, GetGroupSummary, GetTopology, ListPausedByRestore, ListSchedules,
+};
 use esker_index::records::ReportSource;
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
@@ -21,6 +23,8 @@ use std::sync::Arc;
 const CODING: &str = "coding";
 /// How many buckets the reason of a pause names.
 const NAMED_MAX: usize = 3;
+/// How many schedules of a group are checked for a pause. They fit into one reply.
+const SCHEDULES_MAX: usize = 10_000;
 
 /// The names of the jobs that `start.rs` gives to leaders.
 const LEADER_KINDS: [&str; 14] = [
@@ -35,7 +39,7 @@ const LEADER_KINDS: [&str; 14] = [
     "usage-history",
     "feeds",
     "queues",
-    "snapshots",
+    SNAPSHOTS,
     "groups",
     "account-quotas",
 ];
@@ -61,7 +65,7 @@ impl Family for ClusterFamily {
             remaining,
             ..Job::default()
         };
-        let pause = lifecycle_pause(objects).await?;
+        let (pause, schedules) = (lifecycle_pause(objects).await?, schedule_pause(objects).await?);
         let leaders = LEADER_KINDS.iter().map(|&kind| match kind {
             LIFECYCLE if pause.is_some() => Job {
                 state: JobStatus::Paused,
@@ -69,6 +73,7 @@ impl Family for ClusterFamily {
                 actions: vec!["resume".to_owned()],
                 ..job(kind, None)
             },
+            SNAPSHOTS => Job { reason: schedules.clone(), ..job(kind, None) },
             _ => job(kind, (kind == "garbage").then_some(garbage)),
         });
         // Each storage node repairs its own replicas, outside the runner.
@@ -112,10 +117,29 @@ async fn lifecycle_pause(objects: &Objects) -> Result<Option<String>, S3Error> {
         let paused = objects.metadata.ask(group, ListPausedByRestore { limit: NAMED_MAX + 1 }).await?;
         names.extend(paused.iter().map(|(_, name)| name.to_string()));
     }
+    Ok(some_of(names).map(|names| format!("A restore paused the lifecycle rules of {names}.")))
+}
+
+/// Says which buckets have schedules that a restore or the removal of their author has paused, if any have.
+async fn schedule_pause(objects: &Objects) -> Result<Option<String>, S3Error> {
+    let mut names = Vec::new();
+    for group in objects.metadata.groups_at(FormatLevel::Six).await? {
+        for (bucket, schedule) in objects.metadata.ask(group, ListSchedules { limit: SCHEDULES_MAX }).await? {
+            if schedule.is_paused
+                || schedule.author.is_some_and(|author| objects.identities.latest().is_removed(&author))
+            {
+                names.push(bucket.to_string());
+            }
+        }
+    }
+    names.dedup();
+    Ok(some_of(names).map(|names| format!("Snapshot schedules are paused in {names}.")))
+}
+
+fn some_of(mut names: Vec<String>) -> Option<String> {
     let more = if names.len() > NAMED_MAX { " and others" } else { "" };
     names.truncate(NAMED_MAX);
-    Ok((!names.is_empty())
-        .then(|| format!("A restore paused the lifecycle rules of {}{more}.", names.join(", "))))
+    (!names.is_empty()).then(|| names.join(", ") + more)
 }
 
 /// Resumes the rules that a restore paused. Those that their owners paused stay so.

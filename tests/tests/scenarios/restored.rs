@@ -120,3 +120,17 @@ fn a_resumed_replication_reports_newer_objects_at_its_destination_and_leaves_the
     put(&restored, "/photos/overwritten", "chosen");
     await_reply(&far, "/copy/overwritten", |reply| reply.text() == "chosen");
 }
+
+#[test]
+fn the_status_names_restored_schedules_until_they_are_set_again() {
+    let (original, dir) = (Server::start(), scratch_dir());
+    let schedule = "snapshot schedule photos daily --every 1d --count 7";
+    put(&original, "/photos", "");
+    root(&original, schedule);
+    root(&original, &format!("backup {}/saved", dir.path().display()));
+    let (restored, _) = restore(&original, dir.path(), Options::default());
+    let status = || esker_aws(&restored, &["admin", "status"]).stdout;
+    assert!(status().contains("Snapshot schedules are paused in photos."), "{}", status());
+    root(&restored, schedule);
+    assert!(!status().contains("schedules"), "{}", status());
+}

@@ -1,9 +1,9 @@
 //! The warnings of `esker admin status` about deliveries of events and objects, mirrors (changes 5), and lifecycle
-//! rules that a restore paused.
+//! rules and snapshot schedules that are paused.
 
 use crate::format::counted;
 use esker_client::Client;
-use esker_client::api::jobs::{DELIVERY, Job, JobStatus, LIFECYCLE, REPLICATION};
+use esker_client::api::jobs::{DELIVERY, Job, JobStatus, LIFECYCLE, REPLICATION, SNAPSHOTS};
 use esker_client::api::mirrors::MIRROR;
 use esker_s3::printable::printable;
 use std::time::Duration;
@@ -35,12 +35,15 @@ pub(super) async fn warnings(client: &Client) -> Vec<String> {
 fn warnings_of(jobs: &[Job]) -> Vec<String> {
     let of_events = warnings_of_kind(jobs, DELIVERY, ["delivery of events is", "deliveries of events are"]);
     let of_objects = warnings_of_kind(jobs, REPLICATION, ["replication is", "replications are"]);
-    let paused = jobs.iter().filter(|job| job.kind == LIFECYCLE).filter_map(|job| job.reason.as_ref());
-    let of_lifecycle = paused
-        .map(|reason| format!("{reason} Once you have what you need, run esker job resume {LIFECYCLE}"))
-        .collect();
-    [of_lifecycle, of_events, of_objects, warnings_of_kind(jobs, MIRROR, ["mirror is", "mirrors are"])]
-        .concat()
+    let pause = |job: &Job| match (job.kind.as_str(), job.reason.as_ref()?) {
+        (LIFECYCLE, reason) => {
+            Some(format!("{reason} Once you have what you need, run esker job resume {LIFECYCLE}"))
+        }
+        (SNAPSHOTS, reason) => Some(format!("{reason} Set them again with esker snapshot schedule")),
+        _ => None,
+    };
+    let of_pauses = jobs.iter().filter_map(pause).collect();
+    [of_pauses, of_events, of_objects, warnings_of_kind(jobs, MIRROR, ["mirror is", "mirrors are"])].concat()
 }
 
 fn warnings_of_kind(jobs: &[Job], kind: &str, [one, many]: [&str; 2]) -> Vec<String> {

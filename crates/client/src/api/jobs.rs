@@ -15,6 +15,8 @@ pub const DELIVERY: &str = "delivery";
 pub const REPLICATION: &str = "replication";
 /// The cluster's job that applies lifecycle rules. It is paused while any bucket's rules are paused by a restore.
 pub const LIFECYCLE: &str = "lifecycle";
+/// The cluster's job that takes scheduled snapshots. Its reason names the buckets with paused schedules.
+pub const SNAPSHOTS: &str = "snapshots";
 
 /// A job. Fields are only ever added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
