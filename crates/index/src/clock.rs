@@ -4,7 +4,7 @@
 //! date new versions and locks correctly. But that looks exactly like a clock that is a year ahead. So whatever can't be
 //! undone goes by the *expiry time*, which leaves out jumps until they are confirmed.
 
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use crate::command::{AdjustTime, Command};
 use esker_types::{GroupId, Timestamp};
 use std::fmt;
@@ -48,12 +48,14 @@ pub struct ClockHistory {
     /// The latest correction.
     set_back: Option<Leap>,
 }
+wire! { ClockHistory { jump, set_back } }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Leap {
     from: Timestamp,
     to: Timestamp,
 }
+wire! { Leap { from, to } }
 
 impl Leap {
     fn micros(self) -> u64 {
@@ -185,19 +187,6 @@ impl GroupClock {
 
     fn set_back(self) -> Option<Leap> {
         self.history?.set_back
-    }
-}
-
-impl ClockHistory {
-    pub(crate) fn write(self, w: &mut Writer) {
-        for leap in [self.jump, self.set_back] {
-            w.option(leap, |w, leap| _ = w.time(leap.from).time(leap.to));
-        }
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<ClockHistory, Malformed> {
-        let mut leap = || r.option(|r| Ok(Leap { from: r.time()?, to: r.time()? }));
-        Ok(ClockHistory { jump: leap()?, set_back: leap()? })
     }
 }
 

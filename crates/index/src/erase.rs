@@ -3,6 +3,7 @@
 //! A key can have any number of kept versions, so searching them is left to a query, and the command only reads the rows that the
 //! plan names. A plan can't go stale in a harmful way: which version was current at a sequence never changes.
 
+use crate::codec::wire;
 use crate::command::ReleaseKept;
 use crate::keys;
 use crate::records::{BucketRecord, KeptRecord, Record as _};
@@ -22,6 +23,7 @@ pub struct ErasePlan {
     /// Whether older ones may follow.
     pub has_more: bool,
 }
+wire! { ErasePlan { shown, versions, has_more } }
 
 impl ErasePlan {
     /// Reads the key's kept versions at most twice, however many pins there are.

@@ -4,9 +4,8 @@ mod refusal;
 
 pub use refusal::{Refusal, SourceCondition};
 
-use self::refusal::{read_refusal, write_refusal};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{Receipt, Record, read_blob, read_version_id, write_blob, write_version_id};
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
+use crate::records::{Receipt, record};
 use esker_types::{BlobId, BucketId, DataId, ETag, GroupId, ObjectChecksum, Sequence, Timestamp, VersionId};
 
 /// What applying a command gave.
@@ -30,6 +29,7 @@ pub struct Written {
     /// Its length in bytes.
     pub size: u64,
 }
+wire! { Written { shown_id, sequence, last_modified, etag, checksum, source_id, size } }
 
 /// What a command did.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,6 +106,24 @@ pub enum Done {
     /// `ChangeDelivery`: the claim found that changes were missed.
     Gap,
 }
+wire! { enum Done {
+    1 => BucketCreating { bucket, group },
+    2 => Nothing,
+    3 => Written(written),
+    4 => Deleted { version, marker },
+    5 => PartWritten { last_modified },
+    6 => Condemned { held },
+    7 => Step(step),
+    8 => IdentitiesChanged { version },
+    9 => VersionChanged { version },
+    10 => Batch { outcomes },
+    40 => Undone { skipped },
+    67 => UndoStarted { job },
+    80 => StripesSet { refused },
+    81 => StripesDropped { next, shards },
+    82 => Received(receipts),
+    83 => Gap,
+} }
 
 /// What a deletion has to do with delete markers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,6 +135,7 @@ pub enum Marker {
     /// It removed one.
     Removed,
 }
+wire! { enum Marker { 0 => None, 1 => Added, 2 => Removed } }
 
 /// Progress of a job that is done in bounded steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,172 +145,25 @@ pub enum Step {
     /// The job is done.
     Finished,
 }
+wire! { enum Step { 0 => More, 1 => Finished } }
 
 /// The stored form of an outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutcomeRecord(pub Outcome);
+record! { "outcome", OutcomeRecord(outcome) }
 
-fn read_bucket_and_group(r: &mut Reader) -> Result<(BucketId, GroupId), Malformed> {
-    Ok((BucketId(r.u64()?), GroupId(r.u16()?)))
-}
+/// The tags of refusals start here; those of results are below.
+const FIRST_REFUSAL: u8 = 100;
 
-impl Record for OutcomeRecord {
-    const NAME: &'static str = "outcome";
-
-    fn write(&self, w: &mut Writer) {
-        match &self.0 {
-            Ok(done) => write_done(w, done),
-            Err(refusal) => write_refusal(w, refusal),
+impl<T: Wire> Wire for Result<T, Refusal> {
+    fn write_to(&self, w: &mut Writer) {
+        match self {
+            Ok(result) => result.write_to(w),
+            Err(refusal) => refusal.write_to(w),
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(OutcomeRecord(match r.u8()? {
-            number @ 1..=99 => Ok(read_done(r, number)?),
-            number => Err(read_refusal(r, number)?),
-        }))
+    fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
+        if r.peek()? < FIRST_REFUSAL { r.get().map(Ok) } else { r.get().map(Err) }
     }
-}
-
-fn marker_number(marker: Marker) -> u8 {
-    match marker {
-        Marker::None => 0,
-        Marker::Added => 1,
-        Marker::Removed => 2,
-    }
-}
-
-fn read_marker(r: &Reader, number: u8) -> Result<Marker, Malformed> {
-    match number {
-        0 => Ok(Marker::None),
-        1 => Ok(Marker::Added),
-        2 => Ok(Marker::Removed),
-        _ => Err(r.malformed()),
-    }
-}
-
-fn write_done(w: &mut Writer, done: &Done) {
-    match done {
-        Done::BucketCreating { bucket, group } => {
-            w.u8(1).u64(bucket.0).u16(group.0);
-        }
-        Done::Nothing => {
-            w.u8(2);
-        }
-        Done::Written(written) => {
-            w.u8(3).option(written.shown_id.as_ref(), write_version_id);
-            w.u64(written.sequence.0).time(written.last_modified).object_etag(&written.etag);
-            w.option(written.checksum.as_ref(), |w, c| {
-                w.object_checksum(c);
-            });
-            w.option(written.source_id.as_ref(), write_version_id).u64(written.size);
-        }
-        Done::Deleted { version, marker } => {
-            w.u8(4).option(version.as_ref(), write_version_id).u8(marker_number(*marker));
-        }
-        Done::PartWritten { last_modified } => {
-            w.u8(5).time(*last_modified);
-        }
-        Done::Condemned { held } => {
-            w.u8(6).list(held, |w, i| {
-                w.u32(*i);
-            });
-        }
-        Done::Step(step) => {
-            w.u8(7).u8(match step {
-                Step::More => 0,
-                Step::Finished => 1,
-            });
-        }
-        Done::StripesSet { refused } => {
-            w.u8(80).list(refused, |w, (position, refusal)| write_refusal(w.u32(*position), refusal));
-        }
-        Done::StripesDropped { shards, next } => {
-            w.u8(81).option(*next, write_blob).list(shards, |w, (shard, length)| {
-                w.raw(shard.as_bytes()).u64(*length);
-            });
-        }
-        Done::Received(receipts) => _ = w.u8(82).list(receipts, |w, receipt| receipt.write(w)),
-        Done::Gap => _ = w.u8(83),
-        Done::IdentitiesChanged { version } => {
-            w.u8(8).u64(*version);
-        }
-        Done::UndoStarted { job } => {
-            w.u8(67).u64(*job);
-        }
-        Done::Undone { skipped } => {
-            w.u8(40).list(skipped, |w, i| {
-                w.u32(*i);
-            });
-        }
-        Done::VersionChanged { version } => {
-            w.u8(9).option(version.as_ref(), write_version_id);
-        }
-        Done::Batch { outcomes } => {
-            w.u8(10).list(outcomes, |w, outcome| match outcome {
-                Ok(marker) => {
-                    w.u8(marker_number(*marker));
-                }
-                Err(refusal) => write_refusal(w, refusal),
-            });
-        }
-    }
-}
-
-fn read_done(r: &mut Reader, number: u8) -> Result<Done, Malformed> {
-    Ok(match number {
-        1 => {
-            let (bucket, group) = read_bucket_and_group(r)?;
-            Done::BucketCreating { bucket, group }
-        }
-        2 => Done::Nothing,
-        3 => Done::Written(Written {
-            shown_id: r.option(read_version_id)?,
-            sequence: Sequence(r.u64()?),
-            last_modified: r.time()?,
-            etag: r.object_etag()?,
-            checksum: r.option(Reader::object_checksum)?,
-            source_id: r.option(read_version_id)?,
-            size: r.u64()?,
-        }),
-        4 => Done::Deleted {
-            version: r.option(read_version_id)?,
-            marker: {
-                let number = r.u8()?;
-                read_marker(r, number)?
-            },
-        },
-        5 => Done::PartWritten { last_modified: r.time()? },
-        6 => Done::Condemned { held: r.list(Reader::u32)? },
-        7 => Done::Step(match r.u8()? {
-            0 => Step::More,
-            1 => Step::Finished,
-            _ => return Err(r.malformed()),
-        }),
-        80 => Done::StripesSet {
-            refused: r.list(|r| {
-                let (position, number) = (r.u32()?, r.u8()?);
-                Ok((position, read_refusal(r, number)?))
-            })?,
-        },
-        81 => Done::StripesDropped {
-            next: r.option(read_blob)?,
-            shards: r.list(|r| Ok((DataId::from_bytes(r.array()?), r.u64()?)))?,
-        },
-        82 => Done::Received(r.list(Receipt::read)?),
-        83 => Done::Gap,
-        8 => Done::IdentitiesChanged { version: r.u64()? },
-        67 => Done::UndoStarted { job: r.u64()? },
-        40 => Done::Undone { skipped: r.list(Reader::u32)? },
-        9 => Done::VersionChanged { version: r.option(read_version_id)? },
-        10 => Done::Batch {
-            outcomes: r.list(|r| {
-                Ok(match r.u8()? {
-                    number @ 0..=99 => Ok(read_marker(r, number)?),
-                    number => Err(read_refusal(r, number)?),
-                })
-            })?,
-        },
-        _ => return Err(r.malformed()),
-    })
 }

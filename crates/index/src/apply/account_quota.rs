@@ -5,7 +5,7 @@ use crate::command::{PutAccountQuota, QuotaShare, ShareQuotas};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{AccountUsage, BytesElsewhere};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::accounts::account_usage;
 use crate::store::load;
 use esker_types::{FormatLevel, GroupId};

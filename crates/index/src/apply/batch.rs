@@ -8,7 +8,7 @@ use crate::records::{
     BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus as Status, BatchWindow,
     Record as _,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::jobs::batch_failures;
 use crate::store::load;
 use esker_types::{GroupId, Timestamp};

@@ -16,7 +16,7 @@ use crate::records::{
     BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, InitialSettings,
     MirrorSummary, Origin, OriginRecord, Role, SettingKind, SettingRecord, SnapshotSummary,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{load, rows_under};
 use esker_types::{BucketId, FormatLevel, MfaDelete, Sequence, Timestamp, VersioningState};
 

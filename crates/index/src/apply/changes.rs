@@ -6,7 +6,6 @@ use super::{Context, feed};
 use crate::change::{Attribute, Change, Configuration, Version};
 use crate::keys;
 use crate::records::{BucketPhase, BucketRecord, Record, SettingRecord};
-use crate::rows::Rows;
 use esker_types::{BucketId, Timestamp};
 
 /// Makes a change that has passed all checks. Callers of `Added` and `Removed` still have counters to update, and save the

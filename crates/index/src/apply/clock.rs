@@ -5,7 +5,7 @@ use crate::command::{AdjustTime, Command};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::ReportSource;
-use crate::rows::{Overlay, ReadRows, Rows, RowsError};
+use crate::rows::{Overlay, ReadRows, RowsError};
 use esker_types::{GroupId, Timestamp};
 
 pub(crate) fn adjust(context: &mut Context<'_>, adjustment: AdjustTime) -> Applied {

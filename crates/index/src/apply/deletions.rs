@@ -5,7 +5,6 @@ use crate::command::{CommandBody, DeferDeletions, ForgetDeletions};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::RepairRecord;
-use crate::rows::Rows;
 use std::collections::BTreeSet;
 
 pub(crate) fn defer(context: &mut Context<'_>, command: &DeferDeletions) -> Applied {

@@ -11,7 +11,7 @@ use crate::records::{
     BucketPhase, BucketRecord, DeliveryRecord, DeliveryState, Position, ReaderRecord, ReaderState,
     SettingKind, SettingRecord, TargetRecord,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{load, rows_under};
 use bytes::Bytes;
 use esker_types::{BucketId, Sequence};

@@ -6,7 +6,7 @@ use crate::command::{CommandBody, EncryptVersion, EnvelopeHolder, NewData, NewEn
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{EnvelopeCount, KeptRecord, ManifestRecord, UploadRecord, VersionBody, VersionRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{load, stored};
 use esker_seal::{EncryptionMode, Envelope, sealed_length};
 use esker_types::Sequence;

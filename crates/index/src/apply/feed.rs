@@ -12,7 +12,7 @@ use crate::records::{
     BucketRecord, ChangeRecord, ChangedVersion, Event, FeedPhase, FeedRecord, Position, ReaderRecord,
     ReaderState, RestoredRecord, TagsRecord, VersionEvent,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::load;
 use esker_types::{BucketId, Sequence, Timestamp};
 

@@ -11,7 +11,7 @@ use crate::outcome::{Done, Marker, Refusal};
 use crate::records::{
     Attachments, BucketPhase, BucketRecord, ForkRecord, OriginRecord, Role, VersionAccess, VersionRecord,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::snapshots::{all, is_fork_over, is_whole};
 use crate::store::{Stored, load, open_bucket, rows_from, stored, version_in};
 use esker_types::{BucketId, Sequence};

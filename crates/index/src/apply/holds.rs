@@ -9,7 +9,7 @@ use crate::command::HoldGarbage;
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::GarbageHold;
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::data::garbage_holds;
 use crate::store::load;
 

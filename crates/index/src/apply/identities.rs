@@ -5,7 +5,7 @@ use crate::command::{ChangeIdentities, CommandBody};
 use crate::keys;
 use crate::outcome::{Done, Refusal};
 use crate::records::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::load;
 use std::ops::ControlFlow;
 

@@ -5,7 +5,7 @@ use crate::command::{JobStep, StartJob};
 use crate::keys::{self, RowKind};
 use crate::outcome::{Done, Refusal};
 use crate::records::{JobId, JobRecord, JobState};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::jobs::all;
 use crate::store::load;
 use bytes::Bytes;

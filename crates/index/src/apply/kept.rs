@@ -10,7 +10,7 @@ use crate::keys;
 use crate::mirrors::{self, Hold};
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{BucketPhase, BucketRecord, KeptRecord, MirrorRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::snapshots::{Queued, Showing, all, pins_from, queued_after};
 use crate::store::{Placed, foreign_acl_of, load, tags_of};
 use esker_types::{BucketId, ObjectKey, Sequence};

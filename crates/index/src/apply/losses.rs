@@ -5,7 +5,7 @@ use crate::command::RecordLoss;
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{DataRecord, LossRecord, LossState, UnreadableRecord};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use esker_types::{BlobId, DataId};
 

@@ -13,7 +13,7 @@ use crate::records::{
     BucketPhase, BucketRecord, PastRecord, Record as _, RemovalRecord, RemovedVersion, RestoredRecord,
     TraceRecord,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{Placed, history, load, rows_under};
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersionId, VersioningState};

@@ -6,7 +6,7 @@ use crate::feed::{Feed, readers};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{Attachments, BucketRecord, Position, ReaderRecord, ReaderState};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::load;
 use esker_types::BucketId;
 

@@ -8,7 +8,7 @@ use crate::command::{CommandBody, Repaired, StoredData};
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::RepairRecord;
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::rows_under;
 use esker_types::NodeId;
 

@@ -6,7 +6,7 @@ use crate::erase::ErasePlan;
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{BucketRecord, Schedule, ScheduleRecord, SnapshotRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::snapshots::{all, expired, is_whole, schedules, undo_goals, unpin};
 use crate::store::load;
 use esker_types::{BucketId, FormatLevel, MfaDelete, Moment, Sequence, SnapshotName, Timestamp};

@@ -6,7 +6,7 @@ use crate::command::{CommandBody, DiscardStaged, NewStripes, StageStripes, Store
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::DataRecord;
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, stripes_from};
 use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel};
 use std::collections::BTreeSet;

@@ -10,7 +10,7 @@ use crate::outcome::{Done, Refusal};
 use crate::records::{
     DataRecord, ManifestBody, ManifestRecord, NodeRecord, ShardBan, ShardRef, StripeRecord, Tally,
 };
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::{erasure, load, rows_under, stripes_from};
 use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeId, NodeRole};
 

@@ -5,7 +5,7 @@ use crate::command::{ChangeTarget, TargetChange};
 use crate::keys::{self, RowKind};
 use crate::outcome::Refusal;
 use crate::records::{QueueAttributes, QueueRecord, TargetKind, TargetRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{load, records_under, rows_under};
 
 pub(crate) fn change(context: &mut Context<'_>, command: &ChangeTarget) -> Applied {

@@ -6,7 +6,7 @@ use crate::keys;
 use crate::outcome::{Done, Refusal};
 use crate::past::held_versions;
 use crate::records::{JournalEntry, JournalPage, UndoJob, UndoSpec, UndoState};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, rows_under, undo_jobs};
 use esker_types::{BucketId, FormatLevel, Sequence, VersioningState};
 use std::cmp::Reverse;

@@ -12,7 +12,7 @@ use crate::records::{
     Amount, BucketRecord, CompletedRecord, ManifestBody, ManifestRecord, ObjectRecord, PartPage, PartRecord,
     PartSummary, UploadRecord, Usage, VersionBody,
 };
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::data::{all_parts, part_pages};
 use crate::store::load;
 use esker_types::limits::{OBJECT_BYTES_MAX, PART_BYTES_MIN, PART_NUMBER_MAX, PUT_BYTES_MAX};

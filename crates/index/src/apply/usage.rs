@@ -10,7 +10,7 @@ use crate::command::{PutBucketQuota, SampleUsage, Target};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{Amount, BucketPhase, BucketRecord, Usage, UsageHistory, VersionBody, VersionRecord};
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{Placed, load};
 use esker_types::{BucketId, Sequence, UploadId};
 

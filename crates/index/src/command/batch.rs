@@ -3,8 +3,8 @@
 use super::CommandBody;
 use super::family::{Payload, Scope, family};
 use crate::apply::{Applied, Context, batch};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{BatchDefinition, BatchFailure, BatchId, Record as _};
+use crate::codec::wire;
+use crate::records::{BatchDefinition, BatchFailure, BatchId};
 use esker_types::FormatLevel;
 
 family! {
@@ -26,26 +26,12 @@ pub struct CreateBatchJob {
     /// What it does, and for whom.
     pub definition: BatchDefinition,
 }
+wire! { CreateBatchJob { id, operation, description, priority, definition } }
 
 impl Payload for CreateBatchJob {
     const NUMBER: u8 = 140;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.id.write(w);
-        self.definition.write(w.text(&self.operation).text(&self.description).u32(self.priority));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CreateBatchJob {
-            id: BatchId::read(r)?,
-            operation: r.text()?,
-            description: r.text()?,
-            priority: r.u32()?,
-            definition: BatchDefinition::read(r)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         batch::create(context, self)
@@ -64,6 +50,7 @@ pub struct ChangeBatchJob {
     /// The change.
     pub change: BatchChange,
 }
+wire! { ChangeBatchJob { id, change } }
 
 /// What can happen to a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,55 +84,24 @@ pub enum BatchChange {
     /// that has ended.
     Expire,
 }
+wire! { enum BatchChange {
+    1 => Lease(holder),
+    2 => Prepared { total, needs_confirmation },
+    3 => Confirm(reason),
+    4 => Cancel(reason),
+    5 => Priority(priority),
+    6 => Tags(tags),
+    7 => TaskFailed(task, failure),
+    8 => Fail(failure),
+    9 => Finish(failure),
+    10 => Expire,
+    11 => TaskDone(task),
+} }
 
 impl Payload for ChangeBatchJob {
     const NUMBER: u8 = 141;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        self.id.write(w);
-        match &self.change {
-            BatchChange::Lease(holder) => w.u8(1).u64(*holder),
-            BatchChange::Prepared { total, needs_confirmation } => {
-                w.u8(2).u64(*total).flag(*needs_confirmation)
-            }
-            BatchChange::Confirm(reason) => w.u8(3).text(reason),
-            BatchChange::Cancel(reason) => w.u8(4).text(reason),
-            BatchChange::Priority(priority) => w.u8(5).u32(*priority),
-            BatchChange::Tags(tags) => w.u8(6).pairs(tags),
-            BatchChange::TaskFailed(task, failure) => {
-                failure.write(w.u8(7).u64(*task));
-                w
-            }
-            BatchChange::Fail(failure) => {
-                failure.write(w.u8(8));
-                w
-            }
-            BatchChange::Finish(failure) => w.u8(9).option(failure.as_ref(), |w, failure| failure.write(w)),
-            BatchChange::Expire => w.u8(10),
-            BatchChange::TaskDone(task) => w.u8(11).u64(*task),
-        };
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let id = BatchId::read(r)?;
-        let change = match r.u8()? {
-            1 => BatchChange::Lease(r.u64()?),
-            2 => BatchChange::Prepared { total: r.u64()?, needs_confirmation: r.flag()? },
-            3 => BatchChange::Confirm(r.text()?),
-            4 => BatchChange::Cancel(r.text()?),
-            5 => BatchChange::Priority(r.u32()?),
-            6 => BatchChange::Tags(r.pairs()?),
-            7 => BatchChange::TaskFailed(r.u64()?, BatchFailure::read(r)?),
-            8 => BatchChange::Fail(BatchFailure::read(r)?),
-            9 => BatchChange::Finish(r.option(BatchFailure::read)?),
-            10 => BatchChange::Expire,
-            11 => BatchChange::TaskDone(r.u64()?),
-            _ => return Err(r.malformed()),
-        };
-        Ok(ChangeBatchJob { id, change })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         batch::change(context, self)

@@ -4,13 +4,8 @@ use super::ShareQuotas;
 use super::family::{Payload, Scope, family};
 use super::{CommandBody, CountUsage, Fields, Origin, PutAccountQuota, PutBucketQuota, SampleUsage};
 use crate::apply::{Applied, Context, buckets, locks};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{
-    InitialSettings, SettingKind, read_bucket_lock, read_default_retention, read_initial_settings,
-    read_mfa_delete, read_versioning, versioning_number, write_bucket_lock, write_default_retention,
-    write_initial_settings, write_mfa_delete,
-};
-use crate::rows::Rows;
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
+use crate::records::{InitialSettings, SettingKind};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketLock, BucketName, FormatLevel, GroupId, MfaDelete, VersioningState};
 
@@ -37,16 +32,17 @@ pub struct CreateBucket {
     /// What it is imported from, if it is to be filling.
     pub origin: Option<Origin>,
 }
+wire! { CreateBucket { name, owner, group } without { lock, settings, origin } }
 
 /// The tag of an optional field of [`CreateBucket`] and [`OpenBucket`].
 const ORIGIN: u8 = 1;
 
 fn origin_field(origin: Option<&Origin>) -> Fields {
-    Fields::default().with(ORIGIN, origin, |w, origin| origin.write(w))
+    Fields::default().with(ORIGIN, origin)
 }
 
 fn read_origin_field(tag: u8, r: &mut Reader) -> Result<Origin, Malformed> {
-    if tag == ORIGIN { Origin::read(r) } else { Err(r.malformed()) }
+    if tag == ORIGIN { r.get() } else { Err(r.malformed()) }
 }
 
 impl Payload for CreateBucket {
@@ -56,27 +52,15 @@ impl Payload for CreateBucket {
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
-        w.text(self.name.as_str()).text(&self.owner).u16(self.group.0);
+        self.write_to(w);
         if self.is_extended() {
-            write_bucket_lock(w, self.lock);
-            write_initial_settings(w, &self.settings);
+            w.put(&self.lock).put(&self.settings);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CreateBucket {
-            name: read_name(r)?,
-            owner: r.text()?,
-            group: GroupId(r.u16()?),
-            lock: None,
-            settings: Vec::new(),
-            origin: None,
-        })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let create = Self::read(r)?;
-        Ok(CreateBucket { lock: read_bucket_lock(r)?, settings: read_initial_settings(r)?, ..create })
+        let create = Self::read_from(r)?;
+        Ok(CreateBucket { lock: r.get()?, settings: r.get()?, ..create })
     }
 
     fn is_extended(&self) -> bool {
@@ -112,6 +96,7 @@ pub struct OpenBucket {
     /// The origin in its directory entry. With one it is filling.
     pub origin: Option<Origin>,
 }
+wire! { OpenBucket { bucket, name, owner } without { lock, settings, origin } }
 
 impl Payload for OpenBucket {
     const NUMBER: u8 = 2;
@@ -119,27 +104,15 @@ impl Payload for OpenBucket {
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).text(self.name.as_str()).text(&self.owner);
+        self.write_to(w);
         if self.is_extended() {
-            write_bucket_lock(w, self.lock);
-            write_initial_settings(w, &self.settings);
+            w.put(&self.lock).put(&self.settings);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(OpenBucket {
-            bucket: BucketId(r.u64()?),
-            name: read_name(r)?,
-            owner: r.text()?,
-            lock: None,
-            settings: Vec::new(),
-            origin: None,
-        })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let open = Self::read(r)?;
-        Ok(OpenBucket { lock: read_bucket_lock(r)?, settings: read_initial_settings(r)?, ..open })
+        let open = Self::read_from(r)?;
+        Ok(OpenBucket { lock: r.get()?, settings: r.get()?, ..open })
     }
 
     fn is_extended(&self) -> bool {
@@ -167,18 +140,11 @@ pub struct ActivateBucket {
     /// The incarnation; another one under the name is left alone.
     pub bucket: BucketId,
 }
+wire! { ActivateBucket { name, bucket } }
 
 impl Payload for ActivateBucket {
     const NUMBER: u8 = 3;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.text(self.name.as_str()).u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ActivateBucket { name: read_name(r)?, bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::activate(context, self)
@@ -191,18 +157,11 @@ pub struct SealBucket {
     /// The incarnation.
     pub bucket: BucketId,
 }
+wire! { SealBucket { bucket } }
 
 impl Payload for SealBucket {
     const NUMBER: u8 = 4;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SealBucket { bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::seal(context, self.bucket)
@@ -217,18 +176,11 @@ pub struct RemoveBucket {
     /// The incarnation; another one under the name is left alone.
     pub bucket: BucketId,
 }
+wire! { RemoveBucket { name, bucket } }
 
 impl Payload for RemoveBucket {
     const NUMBER: u8 = 5;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.text(self.name.as_str()).u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(RemoveBucket { name: read_name(r)?, bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::remove(context, self)
@@ -241,18 +193,11 @@ pub struct PurgeBucket {
     /// The incarnation.
     pub bucket: BucketId,
 }
+wire! { PurgeBucket { bucket } }
 
 impl Payload for PurgeBucket {
     const NUMBER: u8 = 6;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PurgeBucket { bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::purge(context, self.bucket)
@@ -269,6 +214,7 @@ pub struct PutVersioning {
     /// Its MFA delete from now on; none to leave it as it is.
     pub mfa_delete: Option<MfaDelete>,
 }
+wire! { PutVersioning { bucket, state } without { mfa_delete } }
 
 impl Payload for PutVersioning {
     const NUMBER: u8 = 7;
@@ -276,19 +222,15 @@ impl Payload for PutVersioning {
     const ADDS_DATA: bool = false;
 
     fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).u8(versioning_number(self.state));
+        self.write_to(w);
         if let Some(mfa_delete) = self.mfa_delete {
-            write_mfa_delete(w, mfa_delete);
+            w.put(&mfa_delete);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutVersioning { bucket: BucketId(r.u64()?), state: read_versioning(r)?, mfa_delete: None })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let put = Self::read(r)?;
-        Ok(PutVersioning { mfa_delete: Some(read_mfa_delete(r)?), ..put })
+        let put = Self::read_from(r)?;
+        Ok(PutVersioning { mfa_delete: Some(r.get()?), ..put })
     }
 
     fn is_extended(&self) -> bool {
@@ -313,6 +255,7 @@ pub struct PutBucketSetting {
     /// it would undo that. None: whatever there is, this replaces it.
     pub known: Option<u64>,
 }
+wire! { PutBucketSetting { bucket, kind, value } without { known } }
 
 impl Payload for PutBucketSetting {
     const NUMBER: u8 = 14;
@@ -320,25 +263,14 @@ impl Payload for PutBucketSetting {
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).u8(self.kind.0).option(self.value.as_ref(), |w, value| {
-            w.bytes(value);
-        });
+        self.write_to(w);
         if let Some(known) = self.known {
             w.u64(known);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutBucketSetting {
-            bucket: BucketId(r.u64()?),
-            kind: SettingKind(r.u8()?),
-            value: r.option(Reader::bytes)?,
-            known: None,
-        })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let put = Self::read(r)?;
+        let put = Self::read_from(r)?;
         Ok(PutBucketSetting { known: Some(r.u64()?), ..put })
     }
 
@@ -368,19 +300,11 @@ pub struct PutBucketLock {
     /// Its lock from now on.
     pub lock: BucketLock,
 }
+wire! { PutBucketLock { bucket, lock } }
 
 impl Payload for PutBucketLock {
     const NUMBER: u8 = 15;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        write_default_retention(w.u64(self.bucket.0), self.lock.default);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let bucket = BucketId(r.u64()?);
-        Ok(PutBucketLock { bucket, lock: BucketLock { default: read_default_retention(r)? } })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         locks::put_bucket_lock(context, self)
@@ -389,8 +313,4 @@ impl Payload for PutBucketLock {
     fn level(&self) -> FormatLevel {
         FormatLevel::Three
     }
-}
-
-fn read_name(r: &mut Reader) -> Result<BucketName, Malformed> {
-    BucketName::parse(&r.text()?).map_err(|_| r.malformed())
 }

@@ -3,7 +3,7 @@
 use super::family::Payload;
 use super::{ClusterCommand, CommandBody};
 use crate::apply::{Applied, Context, clock};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use esker_types::{FormatLevel, Timestamp};
 
 /// Proposed only by metadata nodes, when [`GroupClock`](crate::clock::GroupClock) says that it is due.
@@ -18,6 +18,7 @@ pub enum AdjustTime {
     /// The clock has outrun the leader's monotonic clock: all beyond this expiry time is an unconfirmed jump.
     Doubt(Timestamp),
 }
+wire! { enum AdjustTime { 0 => Tick, 1 => Retract(reading), 2 => Confirm(reading), 3 => Doubt(limit) } }
 
 impl CommandBody {
     /// The adjustment, if this command is one.
@@ -32,25 +33,6 @@ impl CommandBody {
 impl Payload for AdjustTime {
     const NUMBER: u8 = 171;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        match *self {
-            AdjustTime::Tick => w.u8(0),
-            AdjustTime::Retract(reading) => w.u8(1).time(reading),
-            AdjustTime::Confirm(reading) => w.u8(2).time(reading),
-            AdjustTime::Doubt(limit) => w.u8(3).time(limit),
-        };
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        match r.u8()? {
-            0 => Ok(AdjustTime::Tick),
-            1 => r.time().map(AdjustTime::Retract),
-            2 => r.time().map(AdjustTime::Confirm),
-            3 => r.time().map(AdjustTime::Doubt),
-            _ => Err(r.malformed()),
-        }
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         clock::adjust(context, *self)

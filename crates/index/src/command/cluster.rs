@@ -4,12 +4,7 @@ use super::family::{Payload, Scope, family};
 use super::{AdjustTime, AssignBucket, ChangeGroup, CommandBody, PlannedMove, SetGroupCount};
 use crate::apply::cluster::{self, nodes, placement};
 use crate::apply::{Applied, Context};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{
-    node_state_number, read_fence, read_node_info, read_node_state, read_nodes, read_settings, write_fence,
-    write_node_info, write_nodes, write_settings,
-};
-use crate::rows::Rows;
+use crate::codec::wire;
 use esker_types::{ClusterSettings, Fence, FormatLevel, NodeId, NodeInfo, NodeState, PlacementGroup};
 
 family! {
@@ -29,19 +24,12 @@ pub struct RegisterNode {
     /// What it says of itself.
     pub info: NodeInfo,
 }
+wire! { RegisterNode { node, info } }
 
 impl Payload for RegisterNode {
     const NUMBER: u8 = 40;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        write_node_info(w.u64(self.node.0), &self.info);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(RegisterNode { node: NodeId(r.u64()?), info: read_node_info(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         nodes::register(context, self)
@@ -57,19 +45,12 @@ pub struct SetNodeState {
     /// Its new state.
     pub state: NodeState,
 }
+wire! { SetNodeState { node, state } }
 
 impl Payload for SetNodeState {
     const NUMBER: u8 = 41;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.node.0).u8(node_state_number(self.state));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SetNodeState { node: NodeId(r.u64()?), state: read_node_state(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         nodes::set_state(context, self)
@@ -82,19 +63,12 @@ pub struct SetClusterSettings {
     /// All settings.
     pub settings: ClusterSettings,
 }
+wire! { SetClusterSettings { settings } }
 
 impl Payload for SetClusterSettings {
     const NUMBER: u8 = 42;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        write_settings(w, self.settings);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SetClusterSettings { settings: read_settings(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         cluster::set_settings(context, self.settings)
@@ -107,19 +81,12 @@ pub struct CreatePlacement {
     /// The nodes of each group, by its number; at most [`CommandBody::PLACEMENTS_MAX`] groups.
     pub sets: Vec<Vec<NodeId>>,
 }
+wire! { CreatePlacement { sets } }
 
 impl Payload for CreatePlacement {
     const NUMBER: u8 = 43;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.sets, |w, nodes| write_nodes(w, nodes));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CreatePlacement { sets: r.list(read_nodes)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::create(context, &self.sets)
@@ -135,6 +102,7 @@ pub struct SplitPlacement {
     /// How many there are to be, as [`SplitPlacement::towards`] allows.
     pub to: u16,
 }
+wire! { SplitPlacement { from, to } }
 
 impl SplitPlacement {
     /// The next step from one number of groups to a larger one; none if there is none. A step splits no group twice.
@@ -153,14 +121,6 @@ impl Payload for SplitPlacement {
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
 
-    fn write(&self, w: &mut Writer) {
-        w.u16(self.from).u16(self.to);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SplitPlacement { from: r.u16()?, to: r.u16()? })
-    }
-
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::split(context, *self)
     }
@@ -176,26 +136,12 @@ pub struct MovePlacement {
     /// The moves, at most [`CommandBody::PLACEMENTS_MAX`].
     pub moves: Vec<PlannedMove>,
 }
+wire! { MovePlacement { moves } }
 
 impl Payload for MovePlacement {
     const NUMBER: u8 = 44;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.moves, |w, planned| {
-            write_fence(w, planned.group, planned.epoch);
-            write_nodes(w, &planned.target);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let moves = r.list(|r| {
-            let Fence { group, epoch } = read_fence(r)?;
-            Ok(PlannedMove { group, epoch, target: read_nodes(r)? })
-        })?;
-        Ok(MovePlacement { moves })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::start_moves(context, &self.moves)
@@ -213,26 +159,12 @@ pub struct PlacementProgress {
     /// The groups of which it has every blob. At most [`CommandBody::PLACEMENTS_MAX`].
     pub copied: Vec<Fence>,
 }
+wire! { PlacementProgress { node, fenced, copied } }
 
 impl Payload for PlacementProgress {
     const NUMBER: u8 = 45;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.node.0);
-        for fences in [&self.fenced, &self.copied] {
-            w.list(fences, |w, fence| write_fence(w, fence.group, fence.epoch));
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PlacementProgress {
-            node: NodeId(r.u64()?),
-            fenced: r.list(read_fence)?,
-            copied: r.list(read_fence)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         placement::progress(context, self)
@@ -248,18 +180,11 @@ pub struct RaiseLevel {
     /// The new level.
     pub level: FormatLevel,
 }
+wire! { RaiseLevel { level } }
 
 impl Payload for RaiseLevel {
     const NUMBER: u8 = 46;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.level_number(self.level);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(RaiseLevel { level: r.level_number()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         cluster::raise_level(context, self.level)

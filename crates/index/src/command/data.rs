@@ -3,9 +3,8 @@
 use super::family::{Payload, family};
 use super::{CommandBody, ReclaimStep};
 use crate::apply::{Applied, Context, data, deletions, holds, losses, repairs};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use crate::records::LossState;
-use crate::rows::Rows;
 use esker_types::{BlobId, DataId, FormatLevel, NodeId};
 
 family! {
@@ -20,20 +19,11 @@ pub struct Discard {
     /// The data and its length in bytes.
     pub data: Vec<(DataId, u64)>,
 }
+wire! { Discard { data } }
 
 impl Payload for Discard {
     const NUMBER: u8 = 8;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.data, |w, (data, length)| {
-            w.raw(data.as_bytes()).u64(*length);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(Discard { data: r.list(|r| Ok((read_data(r)?, r.u64()?)))? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::discard(context, &self.data)
@@ -50,18 +40,11 @@ pub struct Condemn {
     /// The data ids, at most [`CommandBody::DATA_IDS_MAX`].
     pub data: Vec<DataId>,
 }
+wire! { Condemn { data } }
 
 impl Payload for Condemn {
     const NUMBER: u8 = 9;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.data, write_data);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(Condemn { data: r.list(read_data)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::condemn(context, &self.data)
@@ -77,18 +60,11 @@ pub struct Reclaim {
     /// How many of its data ids were reclaimed before; another number changes nothing.
     pub reclaimed: u32,
 }
+wire! { Reclaim { entry, reclaimed } }
 
 impl Payload for Reclaim {
     const NUMBER: u8 = 10;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.entry).u32(self.reclaimed);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(Reclaim { entry: r.u64()?, reclaimed: r.u32()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::reclaim(context, &[ReclaimStep { entry: self.entry, reclaimed: self.reclaimed }])
@@ -102,18 +78,11 @@ pub struct ReclaimSteps {
     /// The steps, at most [`CommandBody::RECLAIM_STEPS_MAX`].
     pub steps: Vec<ReclaimStep>,
 }
+wire! { ReclaimSteps { steps } }
 
 impl Payload for ReclaimSteps {
     const NUMBER: u8 = 13;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        write_steps(w, &self.steps);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ReclaimSteps { steps: read_steps(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         data::reclaim(context, &self.steps)
@@ -130,18 +99,11 @@ pub struct DeferDeletions {
     /// The data that it may have. Any that these steps would not reclaim is skipped, so nothing but garbage is ever listed.
     pub data: Vec<DataId>,
 }
+wire! { DeferDeletions { steps, node, data } }
 
 impl Payload for DeferDeletions {
     const NUMBER: u8 = 201;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        write_steps(w, &self.steps).u64(self.node.0).list(&self.data, write_data);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(DeferDeletions { steps: read_steps(r)?, node: NodeId(r.u64()?), data: r.list(read_data)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         deletions::defer(context, self)
@@ -160,18 +122,11 @@ pub struct ForgetDeletions {
     /// The data ids, at most [`CommandBody::DATA_IDS_MAX`].
     pub data: Vec<DataId>,
 }
+wire! { ForgetDeletions { node, data } }
 
 impl Payload for ForgetDeletions {
     const NUMBER: u8 = 202;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.node.0).list(&self.data, write_data);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ForgetDeletions { node: NodeId(r.u64()?), data: r.list(read_data)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         deletions::forget(context, self)
@@ -190,18 +145,11 @@ pub struct Repaired {
     /// The data ids, at most [`CommandBody::DATA_IDS_MAX`].
     pub data: Vec<DataId>,
 }
+wire! { Repaired { node, data } }
 
 impl Payload for Repaired {
     const NUMBER: u8 = 11;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.node.0).list(&self.data, write_data);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(Repaired { node: NodeId(r.u64()?), data: r.list(read_data)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         repairs::repaired(context, self)
@@ -214,18 +162,11 @@ pub struct ForgetRepairs {
     /// The node.
     pub node: NodeId,
 }
+wire! { ForgetRepairs { node } }
 
 impl Payload for ForgetRepairs {
     const NUMBER: u8 = 12;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.node.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ForgetRepairs { node: NodeId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         repairs::forget(context, self.node)
@@ -238,6 +179,7 @@ pub struct HoldGarbage {
     /// A number that the holder chose at random.
     pub holder: u64,
 }
+wire! { HoldGarbage { holder } }
 
 impl HoldGarbage {
     /// How long a hold lasts after it was taken or renewed.
@@ -249,14 +191,6 @@ impl HoldGarbage {
 impl Payload for HoldGarbage {
     const NUMBER: u8 = 160;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.holder);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(HoldGarbage { holder: r.u64()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         holds::hold(context, self.holder)
@@ -273,18 +207,11 @@ pub struct ReleaseGarbage {
     /// A number that the holder chose at random.
     pub holder: u64,
 }
+wire! { ReleaseGarbage { holder } }
 
 impl Payload for ReleaseGarbage {
     const NUMBER: u8 = 161;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.holder);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ReleaseGarbage { holder: r.u64()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         holds::release(context, self.holder)
@@ -301,18 +228,11 @@ pub struct RenewGarbageHold {
     /// A number that the holder chose at random.
     pub holder: u64,
 }
+wire! { RenewGarbageHold { holder } }
 
 impl Payload for RenewGarbageHold {
     const NUMBER: u8 = 162;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.holder);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(RenewGarbageHold { holder: r.u64()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         holds::renew(context, self.holder)
@@ -332,6 +252,7 @@ pub struct RecordLoss {
     /// At most [`RecordLoss::BLOBS_MAX`].
     pub blobs: Vec<BlobId>,
 }
+wire! { RecordLoss { state, blobs } }
 
 impl RecordLoss {
     /// Most blobs of one command. Each can change two rows.
@@ -342,14 +263,6 @@ impl Payload for RecordLoss {
     const NUMBER: u8 = 200;
     const ADDS_DATA: bool = false;
 
-    fn write(&self, w: &mut Writer) {
-        write_blobs(self.state.write(w), &self.blobs);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(RecordLoss { state: LossState::read(r)?, blobs: read_blobs(r)? })
-    }
-
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         losses::record(context, self)
     }
@@ -357,32 +270,4 @@ impl Payload for RecordLoss {
     fn level(&self) -> FormatLevel {
         FormatLevel::Five
     }
-}
-
-fn write_steps<'w>(w: &'w mut Writer, steps: &[ReclaimStep]) -> &'w mut Writer {
-    w.list(steps, |w, step| {
-        w.u64(step.entry).u32(step.reclaimed);
-    })
-}
-
-fn read_steps(r: &mut Reader) -> Result<Vec<ReclaimStep>, Malformed> {
-    r.list(|r| Ok(ReclaimStep { entry: r.u64()?, reclaimed: r.u32()? }))
-}
-
-fn write_blobs<'w>(w: &'w mut Writer, blobs: &[BlobId]) -> &'w mut Writer {
-    w.list(blobs, |w, blob| {
-        w.raw(blob.data.as_bytes()).u32(blob.chunk);
-    })
-}
-
-fn read_blobs(r: &mut Reader) -> Result<Vec<BlobId>, Malformed> {
-    r.list(|r| Ok(BlobId { data: read_data(r)?, chunk: r.u32()? }))
-}
-
-fn write_data(w: &mut Writer, data: &DataId) {
-    w.raw(data.as_bytes());
-}
-
-fn read_data(r: &mut Reader) -> Result<DataId, Malformed> {
-    Ok(DataId::from_bytes(r.array()?))
 }

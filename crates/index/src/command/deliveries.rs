@@ -3,7 +3,7 @@
 use super::CommandBody;
 use super::family::{Payload, family};
 use crate::apply::{Applied, Context, deliveries, replication};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use crate::records::{Failure, Position};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
@@ -25,6 +25,7 @@ pub struct PutNotifications {
     /// Whether each target gets a test event.
     pub sends_test: bool,
 }
+wire! { PutNotifications { bucket, configuration, targets, sends_test } }
 
 impl PutNotifications {
     /// Most targets of a configuration.
@@ -36,20 +37,6 @@ impl PutNotifications {
 impl Payload for PutNotifications {
     const NUMBER: u8 = 244;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).option(self.configuration.as_ref(), |w, value| _ = w.bytes(value));
-        w.list(&self.targets, |w, (target, rules)| _ = w.text(target).bytes(rules)).flag(self.sends_test);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutNotifications {
-            bucket: BucketId(r.u64()?),
-            configuration: r.option(Reader::bytes)?,
-            targets: r.list(|r| Ok((r.text()?, r.bytes()?)))?,
-            sends_test: r.flag()?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         deliveries::configure(context, self)
@@ -72,6 +59,7 @@ pub struct PutReplication {
     /// None ends the replication.
     pub rules: Option<ReplicationRules>,
 }
+wire! { PutReplication { bucket, rules } }
 
 /// What the index knows of replication rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +71,7 @@ pub struct ReplicationRules {
     /// The buckets at the target that enabled rules name, in order.
     pub destinations: Vec<BucketName>,
 }
+wire! { ReplicationRules { setting, target, destinations } }
 
 impl PutReplication {
     /// Most destinations of a configuration.
@@ -92,23 +81,6 @@ impl PutReplication {
 impl Payload for PutReplication {
     const NUMBER: u8 = 249;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).option(self.rules.as_ref(), |w, rules| {
-            w.bytes(&rules.setting).text(&rules.target);
-            w.list(&rules.destinations, |w, name| _ = w.text(name.as_str()));
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let name = |r: &mut Reader| BucketName::parse(&r.text()?).map_err(|_| r.malformed());
-        Ok(PutReplication {
-            bucket: BucketId(r.u64()?),
-            rules: r.option(|r| {
-                Ok(ReplicationRules { setting: r.bytes()?, target: r.text()?, destinations: r.list(name)? })
-            })?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         replication::configure(context, self)
@@ -133,6 +105,7 @@ pub struct ChangeDelivery {
     /// What to do.
     pub change: DeliveryChange,
 }
+wire! { ChangeDelivery { bucket, target, change } }
 
 /// What to do with a delivery. Each adds one to its revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,6 +128,16 @@ pub enum DeliveryChange {
     /// Removes it with its backlog, if it is ending.
     Cancel,
 }
+wire! { enum DeliveryChange {
+    0 => Claim(revision),
+    1 => Report(report),
+    2 => Pause,
+    3 => Resume,
+    4 => SkipOne(position),
+    5 => SkipAll,
+    6 => Cancel,
+    7 => ReportCopies(report, copies),
+} }
 
 /// The progress of a delivery since its last report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -174,6 +157,7 @@ pub struct DeliveryReport {
     /// Whether the claimant leaves it to any node.
     pub releases: bool,
 }
+wire! { DeliveryReport { revision, position, delivered, test, gap, error, releases } }
 
 /// What the report of a replication adds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -189,6 +173,7 @@ pub struct CopyReport {
     /// The versions that were left.
     pub failures: Vec<Failure>,
 }
+wire! { CopyReport { has_doubt, uncovered, stuck, scan, failures } }
 
 /// The progress of a replication's scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -198,94 +183,16 @@ pub enum ScanStep {
     /// All are.
     Finished,
 }
+wire! { enum ScanStep { 0 => Reached(cursor), 1 => Finished } }
 
 impl CopyReport {
     /// Most failures of a report.
     pub const FAILURES_MAX: usize = 10_000;
-
-    fn write(&self, w: &mut Writer) {
-        w.flag(self.has_doubt);
-        for sequence in [self.uncovered, self.stuck] {
-            w.option(sequence, |w, sequence| _ = w.u64(sequence.0));
-        }
-        w.option(self.scan.as_ref(), |w, step| match step {
-            ScanStep::Reached(cursor) => _ = w.flag(false).text(cursor),
-            ScanStep::Finished => _ = w.flag(true),
-        });
-        w.list(&self.failures, |w, failure| failure.write(w));
-    }
-
-    fn read(r: &mut Reader) -> Result<CopyReport, Malformed> {
-        Ok(CopyReport {
-            has_doubt: r.flag()?,
-            uncovered: r.option(Reader::u64)?.map(Sequence),
-            stuck: r.option(Reader::u64)?.map(Sequence),
-            scan: r
-                .option(|r| Ok(if r.flag()? { ScanStep::Finished } else { ScanStep::Reached(r.text()?) }))?,
-            failures: r.list(Failure::read)?,
-        })
-    }
-}
-
-impl DeliveryReport {
-    fn write(&self, w: &mut Writer) {
-        self.position.write(w.u64(self.revision));
-        w.u64(self.delivered).option(self.test, |w, time| _ = w.time(time));
-        w.option(self.gap, |w, time| _ = w.time(time));
-        w.option(self.error.as_ref(), |w, error| _ = w.text(error)).flag(self.releases);
-    }
-
-    fn read(r: &mut Reader) -> Result<DeliveryReport, Malformed> {
-        Ok(DeliveryReport {
-            revision: r.u64()?,
-            position: Position::read(r)?,
-            delivered: r.u64()?,
-            test: r.option(Reader::time)?,
-            gap: r.option(Reader::time)?,
-            error: r.option(Reader::text)?,
-            releases: r.flag()?,
-        })
-    }
 }
 
 impl Payload for ChangeDelivery {
     const NUMBER: u8 = 245;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).text(&self.target);
-        match &self.change {
-            DeliveryChange::Claim(revision) => _ = w.u8(0).u64(*revision),
-            DeliveryChange::Report(report) => report.write(w.u8(1)),
-            DeliveryChange::ReportCopies(report, copies) => {
-                report.write(w.u8(7));
-                copies.write(w);
-            }
-            DeliveryChange::Pause => _ = w.u8(2),
-            DeliveryChange::Resume => _ = w.u8(3),
-            DeliveryChange::SkipOne(position) => position.write(w.u8(4)),
-            DeliveryChange::SkipAll => _ = w.u8(5),
-            DeliveryChange::Cancel => _ = w.u8(6),
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ChangeDelivery {
-            bucket: BucketId(r.u64()?),
-            target: r.text()?,
-            change: match r.u8()? {
-                0 => DeliveryChange::Claim(r.u64()?),
-                1 => DeliveryChange::Report(DeliveryReport::read(r)?),
-                2 => DeliveryChange::Pause,
-                3 => DeliveryChange::Resume,
-                4 => DeliveryChange::SkipOne(Position::read(r)?),
-                5 => DeliveryChange::SkipAll,
-                6 => DeliveryChange::Cancel,
-                7 => DeliveryChange::ReportCopies(DeliveryReport::read(r)?, CopyReport::read(r)?),
-                _ => return Err(r.malformed()),
-            },
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         deliveries::change(context, self)

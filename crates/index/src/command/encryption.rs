@@ -4,9 +4,8 @@ use super::family::{Payload, family};
 use super::stripes::{read_stripes_field, with_stripes};
 use super::{CommandBody, Fields, NewData, Target};
 use crate::apply::{Applied, Context, encryption};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{Encryption, read_envelope, write_envelope};
-use crate::rows::Rows;
+use crate::codec::{Malformed, Reader, wire};
+use crate::records::Encryption;
 use esker_seal::{Envelope, Salt, sealed_length};
 use esker_types::{DataId, FormatLevel, ManifestId, Sequence, UploadId};
 
@@ -21,6 +20,7 @@ pub struct Rewrap {
     /// At most [`Rewrap::ENVELOPES_MAX`].
     pub envelopes: Vec<NewEnvelope>,
 }
+wire! { Rewrap { envelopes } }
 
 impl Rewrap {
     /// Most envelopes that one command replaces.
@@ -39,6 +39,7 @@ pub struct NewEnvelope {
     /// The new envelope. It differs in key name, salt and sealed key only.
     pub envelope: Envelope,
 }
+wire! { NewEnvelope { target, holder, replaces, envelope } }
 
 /// A row that can hold an envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,37 +49,11 @@ pub enum EnvelopeHolder {
     /// An unfinished upload.
     Upload(UploadId),
 }
+wire! { enum EnvelopeHolder { 0 => Version(sequence), 1 => Upload(upload) } }
 
 impl Payload for Rewrap {
     const NUMBER: u8 = 104;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.envelopes, |w, new| {
-            new.target.write(w);
-            match new.holder {
-                EnvelopeHolder::Version(sequence) => w.u8(0).u64(sequence.0),
-                EnvelopeHolder::Upload(upload) => w.u8(1).raw(upload.as_bytes()),
-            };
-            write_envelope(w.raw(&new.replaces.0), &new.envelope);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let envelopes = r.list(|r| {
-            Ok(NewEnvelope {
-                target: Target::read(r)?,
-                holder: match r.u8()? {
-                    0 => EnvelopeHolder::Version(Sequence(r.u64()?)),
-                    1 => EnvelopeHolder::Upload(UploadId::from_bytes(r.array()?)),
-                    _ => return Err(r.malformed()),
-                },
-                replaces: Salt(r.array()?),
-                envelope: read_envelope(r)?,
-            })
-        })?;
-        Ok(Rewrap { envelopes })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         encryption::rewrap(context, self)
@@ -106,6 +81,7 @@ pub struct EncryptVersion {
     /// it, because an import can put other bytes at the same sequence.
     pub plain: Option<ManifestId>,
 }
+wire! { EncryptVersion { target, sequence, size, data, encryption } without { plain } }
 
 /// The tag of an optional field of [`EncryptVersion`].
 const PLAIN: u8 = 1;
@@ -114,25 +90,8 @@ impl Payload for EncryptVersion {
     const NUMBER: u8 = 105;
     const ADDS_DATA: bool = true;
 
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        self.data.write(w.u64(self.sequence.0).u64(self.size));
-        self.encryption.write(w);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(EncryptVersion {
-            target: Target::read(r)?,
-            sequence: Sequence(r.u64()?),
-            size: r.u64()?,
-            data: NewData::read(r)?,
-            encryption: Box::new(Encryption::read(r)?),
-            plain: None,
-        })
-    }
-
     fn fields(&self) -> Fields {
-        let fields = Fields::default().with(PLAIN, self.plain, |w, plain| _ = w.raw(plain.as_bytes()));
+        let fields = Fields::default().with(PLAIN, self.plain.as_ref());
         with_stripes(fields, self.data.stored())
     }
 

@@ -3,12 +3,8 @@
 use super::family::{Payload, Scope};
 use crate::apply::cluster::erasure;
 use crate::apply::{Applied, Context, stripes};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{
-    ReportSource, read_duration, read_erasure_mode, read_figures, write_duration, write_erasure_mode,
-    write_figures,
-};
-use crate::rows::Rows;
+use crate::codec::wire;
+use crate::records::ReportSource;
 use esker_types::{ErasureMode, FormatLevel, NodeId, Timestamp};
 use std::time::Duration;
 
@@ -26,34 +22,12 @@ pub struct SetErasure {
     /// The time of an `erasure run`.
     pub run_at: Option<Timestamp>,
 }
+wire! { SetErasure { mode, after, bytes_per_second, paused, run_at } }
 
 impl Payload for SetErasure {
     const NUMBER: u8 = 224;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.option(self.mode, write_erasure_mode).option(self.after, write_duration);
-        w.option(self.bytes_per_second, |w, rate| {
-            w.u64(rate);
-        });
-        w.option(self.paused, |w, paused| {
-            w.flag(paused);
-        });
-        w.option(self.run_at, |w, at| {
-            w.time(at);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SetErasure {
-            mode: r.option(read_erasure_mode)?,
-            after: r.option(read_duration)?,
-            bytes_per_second: r.option(Reader::u64)?,
-            paused: r.option(Reader::flag)?,
-            run_at: r.option(Reader::time)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         erasure::set(context, self)
@@ -72,6 +46,7 @@ pub struct PutReport {
     /// At most [`PutReport::FIGURES_MAX`].
     pub figures: Vec<(u8, u64)>,
 }
+wire! { PutReport { source, figures } }
 
 impl PutReport {
     /// Most figures of one report.
@@ -82,14 +57,6 @@ impl Payload for PutReport {
     const NUMBER: u8 = 225;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        write_figures(self.source.write(w), &self.figures);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutReport { source: ReportSource::read(r)?, figures: read_figures(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         erasure::put_report(context, self)
@@ -106,6 +73,7 @@ pub struct BanShards {
     /// The node.
     pub node: NodeId,
 }
+wire! { BanShards { node } }
 
 impl BanShards {
     /// How long the ban lasts. It ends by itself, since the removal may fail and the node stay.
@@ -115,14 +83,6 @@ impl BanShards {
 impl Payload for BanShards {
     const NUMBER: u8 = 226;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.node.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(BanShards { node: NodeId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         stripes::ban(context, self.node)

@@ -1,10 +1,10 @@
 //! What every kind of command says about itself.
 //!
-//! A new kind is a payload with its `impl`, a line in its family and a handler in `apply`; nothing else has to know it.
+//! A new kind is a payload with its `wire!` and `impl`, a line in its family and a handler in `apply`.
 
 use super::{CommandBody, Fields};
 use crate::apply::{Applied, Context, refuse};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Wire, Writer};
 use crate::outcome::Refusal;
 use esker_types::{DataId, FormatLevel, GroupId};
 
@@ -18,7 +18,7 @@ pub(crate) enum Scope {
 }
 
 /// One kind of command: what it carries, its bytes in the log, and its handler.
-pub(crate) trait Payload: Sized + Into<CommandBody> {
+pub(crate) trait Payload: Wire + Into<CommandBody> {
     /// Its number in logs, which is never given out again.
     const NUMBER: u8;
     /// Its number if it has fields that level 3 added to it and that are not as if they weren't there. 0 if none were added.
@@ -31,13 +31,12 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
     /// space, or finish what was begun, are let through to the reserve that the log keeps for them.
     const ADDS_DATA: bool;
 
-    /// Writes all fields, those that level 3 added last and only if it [`is_extended`](Payload::is_extended).
-    fn write(&self, w: &mut Writer);
+    /// Writes the fields of its `wire!`, then those that its extended or encrypted number adds.
+    fn write(&self, w: &mut Writer) {
+        self.write_to(w);
+    }
 
-    /// Reads what [`write`](Payload::write) wrote. Every length is checked before it is used; no bytes make this panic.
-    fn read(r: &mut Reader) -> Result<Self, Malformed>;
-
-    /// The same with the fields that level 3 added.
+    /// Reads it with the fields that level 3 added.
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
         Err(r.malformed())
     }
@@ -129,10 +128,10 @@ macro_rules! family {
 
         impl $family {
             /// The command with this number; none if it is of another family.
-            pub(super) fn read(r: &mut Reader, number: u8) -> Result<Option<CommandBody>, Malformed> {
+            pub(super) fn read(r: &mut $crate::codec::Reader, number: u8) -> Result<Option<CommandBody>, $crate::codec::Malformed> {
                 match number {
                     0 => Ok(None),
-                    $($payload::NUMBER => $payload::read(r).map(|payload| Some(payload.into())),)+
+                    $($payload::NUMBER => r.get::<$payload>().map(|payload| Some(payload.into())),)+
                     $(
                         number if number == $payload::EXTENDED_NUMBER => match $payload::read_extended(r)? {
                             // It would have two encodings.
@@ -147,7 +146,7 @@ macro_rules! family {
                 }
             }
 
-            pub(super) fn write(&self, w: &mut Writer) {
+            pub(super) fn write(&self, w: &mut $crate::codec::Writer) {
                 match self {
                     $($family::$payload(payload) if payload.is_encrypted() => {
                         payload.write(w.u8($payload::ENCRYPTED_NUMBER));
@@ -165,7 +164,7 @@ macro_rules! family {
                 }
             }
 
-            pub(super) fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+            pub(super) fn read_field(&mut self, tag: u8, r: &mut $crate::codec::Reader) -> Result<(), $crate::codec::Malformed> {
                 match self {
                     $($family::$payload(payload) => payload.read_field(tag, r),)+
                 }

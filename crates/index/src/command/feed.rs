@@ -3,7 +3,7 @@
 use super::family::{Payload, family};
 use super::{CommandBody, Expected, Governance, ObjectCommand, UndoCommand, UploadCommand, VersionCommand};
 use crate::apply::{Applied, Context, feed, readers};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use crate::records::{Cause, Position};
 use esker_types::{BucketId, FormatLevel};
 
@@ -26,6 +26,7 @@ pub struct ChangeReader {
     /// What to do.
     pub change: ReaderChange,
 }
+wire! { ChangeReader { bucket, name, caller, may_change_others, change } }
 
 /// What to do with a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,40 +45,17 @@ pub enum ReaderChange {
     /// Removes it.
     Remove,
 }
+wire! { enum ReaderChange {
+    0 => Add { lag_seconds_max },
+    1 => Advance(position),
+    2 => Skip,
+    3 => Remove,
+    4 => AddMirror,
+} }
 
 impl Payload for ChangeReader {
     const NUMBER: u8 = 241;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).text(&self.name).text(&self.caller).flag(self.may_change_others);
-        match self.change {
-            ReaderChange::Add { lag_seconds_max } => {
-                w.u8(0).option(lag_seconds_max, |w, seconds| _ = w.u32(seconds));
-            }
-            ReaderChange::Advance(position) => position.write(w.u8(1)),
-            ReaderChange::Skip => _ = w.u8(2),
-            ReaderChange::Remove => _ = w.u8(3),
-            ReaderChange::AddMirror => _ = w.u8(4),
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ChangeReader {
-            bucket: BucketId(r.u64()?),
-            name: r.text()?,
-            caller: r.text()?,
-            may_change_others: r.flag()?,
-            change: match r.u8()? {
-                0 => ReaderChange::Add { lag_seconds_max: r.option(Reader::u32)? },
-                1 => ReaderChange::Advance(Position::read(r)?),
-                2 => ReaderChange::Skip,
-                3 => ReaderChange::Remove,
-                4 => ReaderChange::AddMirror,
-                _ => return Err(r.malformed()),
-            },
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         readers::change(context, self)
@@ -97,18 +75,11 @@ pub struct LeaseFeed {
     /// For how long from now. A lease that ends later stays as it is.
     pub seconds: u32,
 }
+wire! { LeaseFeed { bucket, seconds } }
 
 impl Payload for LeaseFeed {
     const NUMBER: u8 = 242;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).u32(self.seconds);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(LeaseFeed { bucket: BucketId(r.u64()?), seconds: r.u32()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         feed::lease(context, self)
@@ -128,6 +99,7 @@ pub struct TrimFeed {
     /// The age from which a change is old. On a nearly full disk, no reader may lag longer than this.
     pub keep_seconds: u32,
 }
+wire! { TrimFeed { bucket, keep_seconds } }
 
 impl TrimFeed {
     /// Most changes that one command deletes.
@@ -137,14 +109,6 @@ impl TrimFeed {
 impl Payload for TrimFeed {
     const NUMBER: u8 = 243;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).u32(self.keep_seconds);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(TrimFeed { bucket: BucketId(r.u64()?), keep_seconds: r.u32()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         feed::trim(context, self)

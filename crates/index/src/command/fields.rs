@@ -3,7 +3,7 @@
 //! They precede the command's number: [`MARK`], then a list of byte strings, each a tag and a value, in order of their tags.
 //! A command without any has no mark, and so keeps its released bytes.
 
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Wire, Writer};
 use bytes::Bytes;
 
 /// No command or guard has this number.
@@ -15,10 +15,10 @@ pub(crate) struct Fields(Vec<Bytes>);
 
 impl Fields {
     /// Adds a field if it is set. Tags count from 1 for each command, and are never reused.
-    pub(crate) fn with<T>(mut self, tag: u8, value: Option<T>, write: impl FnOnce(&mut Writer, T)) -> Fields {
+    pub(crate) fn with(mut self, tag: u8, value: Option<&impl Wire>) -> Fields {
         if let Some(value) = value {
             let mut w = Writer::versioned(tag);
-            write(&mut w, value);
+            w.put(value);
             self.0.insert(self.0.partition_point(|field| field[0] < tag), w.finish().into());
         }
         self
@@ -30,9 +30,7 @@ impl Fields {
 
     pub(super) fn write(&self, w: &mut Writer) {
         if !self.is_empty() {
-            w.u8(MARK).list(&self.0, |w, field| {
-                w.bytes(field);
-            });
+            w.u8(MARK).put(&self.0);
         }
     }
 
@@ -45,7 +43,7 @@ impl Fields {
         if number != MARK {
             return read(r, number);
         }
-        let (fields, number) = (Fields(r.list(Reader::bytes)?), r.u8()?);
+        let (fields, number) = (Fields(r.get()?), r.u8()?);
         let mut command = read(r, number)?;
         for field in &fields.0 {
             let (mut value, tag) = Reader::versioned(field.clone(), "field of a command", u8::MAX)?;

@@ -2,11 +2,8 @@
 
 use super::CommandBody;
 use super::family::{Payload, family};
-use super::snapshots::write_seconds;
 use crate::apply::{Applied, Context, forks};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::undo::{read_sequence, write_sequence, write_text};
-use crate::rows::Rows;
+use crate::codec::wire;
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
 
 family! {
@@ -26,23 +23,11 @@ pub struct StartFork {
     /// When the fork expires, from now.
     pub keep_seconds: Option<u32>,
 }
+wire! { StartFork { bucket, source, at, keep_seconds } }
 
 impl Payload for StartFork {
     const NUMBER: u8 = 182;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        write_seconds(write_sequence(w.u64(self.bucket.0).u64(self.source.0), self.at), self.keep_seconds);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(StartFork {
-            bucket: BucketId(r.u64()?),
-            source: BucketId(r.u64()?),
-            at: read_sequence(r)?,
-            keep_seconds: r.option(Reader::u32)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         forks::start(context, self)
@@ -64,6 +49,7 @@ pub struct ShareVersions {
     /// The unique id of the fork's creator.
     pub author: Option<String>,
 }
+wire! { ShareVersions { bucket, versions, author } }
 
 /// A present or kept version of a fork's source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +61,7 @@ pub struct SharedVersion {
     /// Whether it had tags when it was authorized. Tags that it got later are not copied.
     pub has_tags: bool,
 }
+wire! { SharedVersion { key, sequence, has_tags } }
 
 impl ShareVersions {
     /// Most versions in one command.
@@ -84,22 +71,6 @@ impl ShareVersions {
 impl Payload for ShareVersions {
     const NUMBER: u8 = 183;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).list(&self.versions, |w, version| {
-            w.text(version.key.as_str()).u64(version.sequence.0).flag(version.has_tags);
-        });
-        write_text(w, self.author.as_deref());
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let bucket = BucketId(r.u64()?);
-        let versions = r.list(|r| {
-            let key = ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?;
-            Ok(SharedVersion { key, sequence: Sequence(r.u64()?), has_tags: r.flag()? })
-        })?;
-        Ok(ShareVersions { bucket, versions, author: r.option(Reader::text)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         forks::share(context, self)
@@ -117,18 +88,11 @@ pub struct DiscardFork {
     /// The fork.
     pub bucket: BucketId,
 }
+wire! { DiscardFork { bucket } }
 
 impl Payload for DiscardFork {
     const NUMBER: u8 = 184;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(DiscardFork { bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         forks::discard(context, self.bucket)

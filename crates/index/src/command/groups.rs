@@ -3,9 +3,8 @@
 use super::family::{Payload, Scope};
 use crate::apply::cluster::groups;
 use crate::apply::{Applied, Context};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::query::Wire;
-use crate::records::{GroupCount, Record as _, read_nodes, write_nodes};
+use crate::codec::wire;
+use crate::records::{Bare, GroupCount};
 use esker_types::{BucketName, FormatLevel, GroupId, NodeId};
 
 /// Says how many groups should take new buckets. A lower number removes none.
@@ -14,19 +13,12 @@ pub struct SetGroupCount {
     /// How many.
     pub count: GroupCount,
 }
+wire! { SetGroupCount { count as Bare } }
 
 impl Payload for SetGroupCount {
     const NUMBER: u8 = 51;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        self.count.write(w);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SetGroupCount { count: GroupCount::read(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         groups::set_count(context, self.count)
@@ -47,6 +39,7 @@ pub struct ChangeGroup {
     /// The change.
     pub change: GroupChange,
 }
+wire! { ChangeGroup { group, epoch, change } }
 
 impl ChangeGroup {
     /// The highest id of a group.
@@ -69,34 +62,12 @@ pub enum GroupChange {
     /// Gives up a group that is not open.
     Abandon,
 }
+wire! { enum GroupChange { 0 => Plan(wanted), 1 => Report { voters, learners }, 2 => Abandon } }
 
 impl Payload for ChangeGroup {
     const NUMBER: u8 = 52;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u16(self.group.0).u64(self.epoch);
-        match &self.change {
-            GroupChange::Plan(wanted) => write_nodes(w.u8(0), wanted),
-            GroupChange::Report { voters, learners } => {
-                write_nodes(w.u8(1), voters);
-                write_nodes(w, learners);
-            }
-            GroupChange::Abandon => _ = w.u8(2),
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let (group, epoch) = (GroupId(r.u16()?), r.u64()?);
-        let change = match r.u8()? {
-            0 => GroupChange::Plan(read_nodes(r)?),
-            1 => GroupChange::Report { voters: read_nodes(r)?, learners: read_nodes(r)? },
-            2 => GroupChange::Abandon,
-            _ => return Err(r.malformed()),
-        };
-        Ok(ChangeGroup { group, epoch, change })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         groups::change(context, self)
@@ -115,6 +86,7 @@ pub struct AssignBucket {
     /// Where it goes.
     pub to: GroupChoice,
 }
+wire! { AssignBucket { name, to } }
 
 /// Where a bucket goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,31 +98,12 @@ pub enum GroupChoice {
     /// Into this group. `PreconditionFailed` unless that is open.
     Group(GroupId),
 }
+wire! { enum GroupChoice { 0 => Any, 1 => Own, 2 => Group(group) } }
 
 impl Payload for AssignBucket {
     const NUMBER: u8 = 53;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.name.write_to(w);
-        match self.to {
-            GroupChoice::Any => w.u8(0),
-            GroupChoice::Own => w.u8(1),
-            GroupChoice::Group(group) => w.u8(2).u16(group.0),
-        };
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let name = BucketName::read_from(r)?;
-        let to = match r.u8()? {
-            0 => GroupChoice::Any,
-            1 => GroupChoice::Own,
-            2 => GroupChoice::Group(GroupId(r.u16()?)),
-            _ => return Err(r.malformed()),
-        };
-        Ok(AssignBucket { name, to })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         groups::assign(context, self)

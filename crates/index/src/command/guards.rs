@@ -6,14 +6,11 @@
 use super::{BucketCommand, CommandBody, JobStep, ObjectCommand, Target, UploadCommand};
 use crate::apply::past::Traces;
 use crate::apply::{Applied, Context, MfaCode, Removals, batch, jobs, or_refuse, refuse};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::outcome::Refusal;
-use crate::records::{
-    BatchId, BucketPhase, Record as _, Requester, VersionState, read_version_id, write_version_id,
-};
-use crate::rows::Rows;
+use crate::records::{BatchId, BucketPhase, Requester, VersionState};
 use crate::store::state_of;
-use esker_types::{BucketId, FormatLevel, Sequence, VersionId};
+use esker_types::{BucketId, FormatLevel, VersionId};
 
 /// A condition or a mode of a command. Add one with [`CommandBody::with`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +52,18 @@ pub enum Guard {
     /// Who asked for the command, for the change feed (changes 1).
     Requester(Requester),
 }
+wire! { enum Guard {
+    WITHOUT_TRACES => WithoutTraces,
+    BATCH_TASK => BatchTask { id, task },
+    JOB => Job(step),
+    FILLER => Filler,
+    MIRRORING => Mirroring,
+    IF_UNCHANGED => IfUnchanged(versions),
+    AS_CONFIGURED => AsConfigured { bucket, settings },
+    KEEP_VERSIONS => KeepVersions,
+    MFA_VERIFIED => MfaVerified,
+    REQUESTER => Requester(requester),
+} }
 
 // Guards and commands share one space of numbers.
 const WITHOUT_TRACES: u8 = 124;
@@ -104,48 +113,6 @@ impl Guard {
 
     fn place(&self) -> usize {
         ORDER.iter().position(|number| *number == self.format().0).expect("every guard is in the order")
-    }
-
-    fn write(&self, w: &mut Writer) {
-        w.u8(self.format().0);
-        match self {
-            Guard::WithoutTraces
-            | Guard::Filler
-            | Guard::Mirroring
-            | Guard::KeepVersions
-            | Guard::MfaVerified => w,
-            Guard::BatchTask { id, task } => {
-                id.write(w);
-                w.u64(*task)
-            }
-            Guard::Job(step) => {
-                step.write(w);
-                w
-            }
-            Guard::IfUnchanged(versions) => w.list(versions, |w, seen| seen.write(w)),
-            Guard::AsConfigured { bucket, settings } => w.u64(bucket.0).u64(*settings),
-            Guard::Requester(requester) => {
-                requester.write(w);
-                w
-            }
-        };
-    }
-
-    /// The guard with this number; none if the number is a command's.
-    fn read(r: &mut Reader, number: u8) -> Result<Option<Guard>, Malformed> {
-        Ok(Some(match number {
-            WITHOUT_TRACES => Guard::WithoutTraces,
-            BATCH_TASK => Guard::BatchTask { id: BatchId::read(r)?, task: r.u64()? },
-            JOB => Guard::Job(JobStep::read(r)?),
-            FILLER => Guard::Filler,
-            MIRRORING => Guard::Mirroring,
-            IF_UNCHANGED => Guard::IfUnchanged(r.list(SeenVersion::read)?),
-            AS_CONFIGURED => Guard::AsConfigured { bucket: BucketId(r.u64()?), settings: r.u64()? },
-            KEEP_VERSIONS => Guard::KeepVersions,
-            MFA_VERIFIED => Guard::MfaVerified,
-            REQUESTER => Guard::Requester(Requester::read(r)?),
-            _ => return Ok(None),
-        }))
     }
 }
 
@@ -266,15 +233,16 @@ impl CommandBody {
 impl Guarded {
     /// Reads any guards and the command after them.
     pub(super) fn read(r: &mut Reader) -> Result<CommandBody, Malformed> {
-        let (mut guards, mut number) = (Vec::<Guard>::new(), r.u8()?);
-        while let Some(guard) = Guard::read(r, number)? {
+        let mut guards = Vec::<Guard>::new();
+        while ORDER.contains(&r.peek()?) {
+            let guard: Guard = r.get()?;
             let is_redundant = guard == Guard::MfaVerified && guards.contains(&Guard::KeepVersions);
             if is_redundant || guards.last().is_some_and(|last| last.place() >= guard.place()) {
                 return Err(r.malformed());
             }
             guards.push(guard);
-            number = r.u8()?;
         }
+        let number = r.u8()?;
         let command = CommandBody::read_unguarded(r, number)?;
         if guards.is_empty() {
             return Ok(command);
@@ -283,7 +251,7 @@ impl Guarded {
     }
 
     pub(super) fn write(&self, w: &mut Writer) {
-        self.guards.iter().for_each(|guard| guard.write(w));
+        self.guards.iter().for_each(|guard| guard.write_to(w));
         self.command.write(w);
     }
 
@@ -328,20 +296,4 @@ pub struct SeenVersion {
     /// What was there; none if nothing was.
     pub state: Option<VersionState>,
 }
-
-impl SeenVersion {
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.option(self.version.as_ref(), write_version_id).option(self.state, |w, state| {
-            w.u64(state.sequence.0).u32(state.changes);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<SeenVersion, Malformed> {
-        Ok(SeenVersion {
-            target: Target::read(r)?,
-            version: r.option(read_version_id)?,
-            state: r.option(|r| Ok(VersionState { sequence: Sequence(r.u64()?), changes: r.u32()? }))?,
-        })
-    }
-}
+wire! { SeenVersion { target, version, state } }

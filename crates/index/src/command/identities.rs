@@ -4,8 +4,7 @@
 use super::CommandBody;
 use super::family::{Payload, Scope, family};
 use crate::apply::{Applied, Context, identities};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::rows::Rows;
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::FormatLevel;
 
@@ -27,6 +26,7 @@ pub struct ChangeIdentities {
     /// 1 to [`CommandBody::IDENTITY_NAME_BYTES_MAX`] and values of up to [`CommandBody::IDENTITY_BYTES_MAX`] bytes.
     pub changes: Vec<(String, Option<Bytes>)>,
 }
+wire! { ChangeIdentities { known, changes } }
 
 impl Payload for ChangeIdentities {
     const NUMBER: u8 = 50;
@@ -35,14 +35,6 @@ impl Payload for ChangeIdentities {
     /// device to free space, which uses up a code. `iam` limits how many identities there are.
     const ADDS_DATA: bool = false;
 
-    fn write(&self, w: &mut Writer) {
-        write_changes(w.u64(self.known), &self.changes);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ChangeIdentities { known: r.u64()?, changes: read_changes(r)? })
-    }
-
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         identities::change(context, self)
     }
@@ -50,16 +42,4 @@ impl Payload for ChangeIdentities {
     fn level(&self) -> FormatLevel {
         FormatLevel::Three
     }
-}
-
-fn write_changes(w: &mut Writer, changes: &[(String, Option<Bytes>)]) {
-    w.list(changes, |w, (name, value)| {
-        w.text(name).option(value.as_ref(), |w, value| {
-            w.bytes(value);
-        });
-    });
-}
-
-fn read_changes(r: &mut Reader) -> Result<Vec<(String, Option<Bytes>)>, Malformed> {
-    r.list(|r| Ok((r.text()?, r.option(Reader::bytes)?)))
 }

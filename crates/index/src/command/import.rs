@@ -9,8 +9,8 @@ use super::{
     Target, UndoCommand, UploadCommand, VersionCommand,
 };
 use crate::apply::{Applied, Context, import};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{Encryption, read_version_id, write_version_id};
+use crate::codec::{Malformed, Reader, wire};
+use crate::records::WithEncryption;
 use esker_seal::sealed_length;
 use esker_types::{BucketId, DataId, ETag, FormatLevel, ObjectChecksum, Timestamp, UploadId, VersionId};
 
@@ -38,6 +38,7 @@ pub struct WriteVersion {
     /// What it keeps beside. A marker has only an author and an owner, and an upload has its encryption already.
     pub attachments: Attachments,
 }
+wire! { WriteVersion { target, id, date, content, attachments as WithEncryption } }
 
 /// What an imported version is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +50,7 @@ pub enum VersionContent {
     /// An object made of all parts of an upload, which ends with it.
     Upload(UploadedObject),
 }
+wire! { enum VersionContent { 0 => DeleteMarker, 1 => Object(object), 2 => Upload(upload) } }
 
 /// An imported multipart object. Of its upload's own values only the encryption counts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +68,7 @@ pub struct UploadedObject {
     /// Stored headers.
     pub headers: Vec<(String, String)>,
 }
+wire! { UploadedObject { upload, parts, size, etag, checksum, headers } }
 
 impl WriteVersion {
     /// The length of what is stored of a body of this size.
@@ -83,42 +86,6 @@ impl WriteVersion {
 impl Payload for WriteVersion {
     const NUMBER: u8 = 231;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        write_version_id(w, &self.id);
-        w.time(self.date);
-        match &self.content {
-            VersionContent::DeleteMarker => _ = w.u8(0),
-            VersionContent::Object(object) => object.write(w.u8(1)),
-            VersionContent::Upload(UploadedObject { upload, parts, size, etag, checksum, headers }) => {
-                w.u8(2).raw(upload.as_bytes()).u16(*parts).u64(*size).object_etag(etag);
-                w.option(checksum.as_ref(), |w, checksum| _ = w.object_checksum(checksum)).pairs(headers);
-            }
-        }
-        self.attachments.write(w);
-        w.option(self.attachments.encryption.as_deref(), |w, encryption| encryption.write(w));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let (target, id, date) = (Target::read(r)?, read_version_id(r)?, r.time()?);
-        let content = match r.u8()? {
-            0 => VersionContent::DeleteMarker,
-            1 => VersionContent::Object(NewObject::read(r)?),
-            2 => VersionContent::Upload(UploadedObject {
-                upload: UploadId::from_bytes(r.array()?),
-                parts: r.u16()?,
-                size: r.u64()?,
-                etag: r.object_etag()?,
-                checksum: r.option(Reader::object_checksum)?,
-                headers: r.pairs()?,
-            }),
-            _ => return Err(r.malformed()),
-        };
-        let mut attachments = Attachments::read(r)?;
-        attachments.encryption = r.option(Encryption::read)?.map(Box::new);
-        Ok(WriteVersion { target, id, date, content, attachments })
-    }
 
     fn fields(&self) -> Fields {
         with_stripes(attachment_fields(&self.attachments), self.stored().map(|(stored, _)| stored))
@@ -151,18 +118,11 @@ pub struct FinishFilling {
     /// The incarnation.
     pub bucket: BucketId,
 }
+wire! { FinishFilling { bucket } }
 
 impl Payload for FinishFilling {
     const NUMBER: u8 = 232;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(FinishFilling { bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         import::finish(context, self.bucket)

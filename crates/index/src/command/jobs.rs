@@ -3,10 +3,8 @@
 use super::family::{Payload, family};
 use super::{CommandBody, Fields};
 use crate::apply::{Applied, Context, done, jobs};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::undo::{write_number, write_text};
+use crate::codec::{Malformed, Reader, wire};
 use crate::records::{JobId, JobSpec, JobState};
-use crate::rows::Rows;
 use bytes::Bytes;
 use esker_types::FormatLevel;
 
@@ -26,6 +24,7 @@ pub struct StartJob {
     /// Sealed keys that it needs until it ends, at most [`JobRecord::SECRET_BYTES_MAX`](crate::records::JobRecord::SECRET_BYTES_MAX).
     pub secret: Option<Bytes>,
 }
+wire! { StartJob { job, spec } without { secret } }
 
 /// The tag of an optional field of [`StartJob`].
 const SECRET: u8 = 1;
@@ -43,6 +42,7 @@ pub struct JobStep {
     /// None: the step has further commands, so the cursor and the revision stay.
     pub end: Option<StepEnd>,
 }
+wire! { JobStep { job, revision, changed, end } }
 
 /// The end of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,24 +52,7 @@ pub struct StepEnd {
     /// The items that the step had to leave, each with the reason.
     pub failures: Vec<(String, String)>,
 }
-
-impl JobStep {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.u32(self.job.0).u64(self.revision).u64(self.changed).option(self.end.as_ref(), |w, end| {
-            write_text(w, end.next.as_deref());
-            w.pairs(&end.failures);
-        });
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<JobStep, Malformed> {
-        Ok(JobStep {
-            job: JobId(r.u32()?),
-            revision: r.u64()?,
-            changed: r.u64()?,
-            end: r.option(|r| Ok(StepEnd { next: r.option(Reader::text)?, failures: r.pairs()? }))?,
-        })
-    }
-}
+wire! { StepEnd { next, failures } }
 
 /// Changes a job and nothing else. `JobChanged` if it has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,22 +73,15 @@ pub enum ChangeJob {
         creator: Option<Bytes>,
     },
 }
+wire! { enum ChangeJob { 0 => Step(step), 1 => Renew(job), 2 => State { job, revision, state, creator } } }
 
 impl Payload for StartJob {
     const NUMBER: u8 = 210;
     // A job may be the way to free space.
     const ADDS_DATA: bool = false;
 
-    fn write(&self, w: &mut Writer) {
-        self.spec.write(w.u32(self.job.0));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(StartJob { job: JobId(r.u32()?), spec: JobSpec::read(r)?, secret: None })
-    }
-
     fn fields(&self) -> Fields {
-        Fields::default().with(SECRET, self.secret.as_ref(), |w, secret| _ = w.bytes(secret))
+        Fields::default().with(SECRET, self.secret.as_ref())
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
@@ -127,37 +103,6 @@ impl Payload for StartJob {
 impl Payload for ChangeJob {
     const NUMBER: u8 = 211;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        match self {
-            ChangeJob::Step(step) => step.write(w.u8(0)),
-            ChangeJob::Renew(job) => {
-                w.u8(1).u32(job.0);
-            }
-            ChangeJob::State { job, revision, state, creator } => {
-                state.write(write_number(w.u8(2).u32(job.0), *revision)).option(
-                    creator.as_ref(),
-                    |w, creator| {
-                        w.bytes(creator);
-                    },
-                );
-            }
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(match r.u8()? {
-            0 => ChangeJob::Step(JobStep::read(r)?),
-            1 => ChangeJob::Renew(JobId(r.u32()?)),
-            2 => ChangeJob::State {
-                job: JobId(r.u32()?),
-                revision: r.option(Reader::u64)?,
-                state: JobState::read(r)?,
-                creator: r.option(Reader::bytes)?,
-            },
-            _ => return Err(r.malformed()),
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         match self {

@@ -3,8 +3,8 @@
 use super::CommandBody;
 use super::family::{Payload, family};
 use crate::apply::{Applied, Context, lifecycle};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{LifecycleWalk, Record as _};
+use crate::codec::wire;
+use crate::records::LifecycleWalk;
 use esker_types::{BucketId, FormatLevel};
 
 family! {
@@ -20,18 +20,11 @@ pub struct PutLifecycleWalk {
     /// The walk as it is now.
     pub walk: LifecycleWalk,
 }
+wire! { PutLifecycleWalk { bucket, walk } }
 
 impl Payload for PutLifecycleWalk {
     const NUMBER: u8 = 81;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        self.walk.write(w.u64(self.bucket.0));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutLifecycleWalk { bucket: BucketId(r.u64()?), walk: LifecycleWalk::read(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         lifecycle::put_walk(context, self)

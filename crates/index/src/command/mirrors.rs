@@ -3,16 +3,12 @@
 
 use super::CommandBody;
 use super::family::{Payload, family};
-use super::snapshots::write_seconds;
 use crate::apply::mirrors::{self, steps};
 use crate::apply::{Applied, Context};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::undo::write_number;
+use crate::codec::wire;
 use crate::records::{
     CopiedItem, CopyNext, InitialSettings, MirrorSource, MirroredChange, Position, SourceCheck, SourceState,
-    read_ancestors, read_initial_settings, write_ancestors, write_initial_settings,
 };
-use crate::rows::Rows;
 use esker_types::{BucketId, FormatLevel, Sequence, Timestamp};
 
 family! {
@@ -34,25 +30,11 @@ pub struct StartMirror {
     /// Most bytes that it fetches in a second.
     pub rate: Option<u64>,
 }
+wire! { StartMirror { bucket, source, state, keep_seconds, rate } }
 
 impl Payload for StartMirror {
     const NUMBER: u8 = 190;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.state.write(self.source.write(w.u64(self.bucket.0)));
-        write_number(w.u32(self.keep_seconds), self.rate);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(StartMirror {
-            bucket: BucketId(r.u64()?),
-            source: MirrorSource::read(r)?,
-            state: SourceState::read(r)?,
-            keep_seconds: r.u32()?,
-            rate: r.option(Reader::u64)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         mirrors::start(context, self)
@@ -71,6 +53,7 @@ pub struct ChangeMirror {
     /// What to do.
     pub change: MirrorChange,
 }
+wire! { ChangeMirror { bucket, change } }
 
 /// What to do with a mirror.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,6 +120,19 @@ pub enum MirrorChange {
     /// Ends all warnings.
     Dismiss,
 }
+wire! { enum MirrorChange {
+    0 => Demote { source, successor, keep_seconds, ancestors },
+    1 => Promote { handover, settings },
+    2 => Discard,
+    3 => Set { keep_seconds, rate },
+    4 => Pause(is_paused),
+    5 => Claim { heartbeat, claim },
+    6 => Force { must_notify, settings },
+    7 => Checked { heartbeat, check },
+    8 => MirrorPromoted { reader, sequence },
+    9 => NewDenies,
+    10 => Dismiss,
+} }
 
 /// Where a source stopped taking writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,65 +142,11 @@ pub struct Handover {
     /// It has answered views up to this time. `TooEarly` while a change here could be dated before it.
     pub horizon: Timestamp,
 }
+wire! { Handover { horizon, position } }
 
 impl Payload for ChangeMirror {
     const NUMBER: u8 = 191;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-        match &self.change {
-            MirrorChange::Demote { source, successor, ancestors, keep_seconds } => {
-                write_ancestors(source.write(w.u8(0)).text(successor).u32(*keep_seconds), ancestors);
-            }
-            MirrorChange::Promote { handover, settings } => {
-                w.u8(1).option(*handover, |w, handover| handover.position.write(w.time(handover.horizon)));
-                write_initial_settings(w, settings);
-            }
-            MirrorChange::Discard => _ = w.u8(2),
-            MirrorChange::Set { keep_seconds, rate } => {
-                _ = write_number(write_seconds(w.u8(3), *keep_seconds), *rate);
-            }
-            MirrorChange::Pause(is_paused) => _ = w.u8(4).flag(*is_paused),
-            MirrorChange::Claim { heartbeat, claim } => _ = w.u8(5).u64(*heartbeat).u64(*claim),
-            MirrorChange::Force { settings, must_notify } => {
-                write_initial_settings(w.u8(6).flag(*must_notify), settings);
-            }
-            MirrorChange::Checked { heartbeat, check } => {
-                w.u8(7).u64(*heartbeat).option(check.as_ref(), |w, check| check.write(w));
-            }
-            MirrorChange::MirrorPromoted { reader, sequence } => _ = w.u8(8).text(reader).u64(sequence.0),
-            MirrorChange::NewDenies => _ = w.u8(9),
-            MirrorChange::Dismiss => _ = w.u8(10),
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let bucket = BucketId(r.u64()?);
-        let change = match r.u8()? {
-            0 => MirrorChange::Demote {
-                source: MirrorSource::read(r)?,
-                successor: r.text()?,
-                keep_seconds: r.u32()?,
-                ancestors: read_ancestors(r)?,
-            },
-            1 => MirrorChange::Promote {
-                handover: r.option(|r| Ok(Handover { horizon: r.time()?, position: Position::read(r)? }))?,
-                settings: read_initial_settings(r)?,
-            },
-            2 => MirrorChange::Discard,
-            3 => MirrorChange::Set { keep_seconds: r.option(Reader::u32)?, rate: r.option(Reader::u64)? },
-            4 => MirrorChange::Pause(r.flag()?),
-            5 => MirrorChange::Claim { heartbeat: r.u64()?, claim: r.u64()? },
-            6 => MirrorChange::Force { must_notify: r.flag()?, settings: read_initial_settings(r)? },
-            7 => MirrorChange::Checked { heartbeat: r.u64()?, check: r.option(SourceCheck::read)? },
-            8 => MirrorChange::MirrorPromoted { reader: r.text()?, sequence: Sequence(r.u64()?) },
-            9 => MirrorChange::NewDenies,
-            10 => MirrorChange::Dismiss,
-            _ => return Err(r.malformed()),
-        };
-        Ok(ChangeMirror { bucket, change })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         mirrors::change(context, self)
@@ -231,6 +173,7 @@ pub struct AdvanceMirror {
     /// The step.
     pub step: MirrorStep,
 }
+wire! { AdvanceMirror { bucket, claim, step } }
 
 impl AdvanceMirror {
     /// Most versions or changes in a step, so that it stays below 1,000 rows.
@@ -270,45 +213,17 @@ pub enum MirrorStep {
         horizon: Option<Timestamp>,
     },
 }
+wire! { enum MirrorStep {
+    0 => Renew,
+    1 => Fail(error),
+    2 => Settings(count, settings),
+    3 => Copy { items, next },
+    4 => Replay { after, changes, source_sequence, horizon },
+} }
 
 impl Payload for AdvanceMirror {
     const NUMBER: u8 = 192;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).u64(self.claim);
-        match &self.step {
-            MirrorStep::Renew => _ = w.u8(0),
-            MirrorStep::Fail(error) => _ = w.u8(1).text(error),
-            MirrorStep::Settings(count, settings) => write_initial_settings(w.u8(2).u64(*count), settings),
-            MirrorStep::Copy { items, next } => {
-                w.u8(3).list(items, |w, item| item.write(w)).option(next.as_ref(), |w, next| next.write(w));
-            }
-            MirrorStep::Replay { after, changes, source_sequence, horizon } => {
-                after.write(w.u8(4));
-                w.list(changes, |w, change| change.write(w)).u64(source_sequence.0);
-                w.option(*horizon, |w, horizon| _ = w.time(horizon));
-            }
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let (bucket, claim) = (BucketId(r.u64()?), r.u64()?);
-        let step = match r.u8()? {
-            0 => MirrorStep::Renew,
-            1 => MirrorStep::Fail(r.text()?),
-            2 => MirrorStep::Settings(r.u64()?, read_initial_settings(r)?),
-            3 => MirrorStep::Copy { items: r.list(CopiedItem::read)?, next: r.option(CopyNext::read)? },
-            4 => MirrorStep::Replay {
-                after: Position::read(r)?,
-                changes: r.list(MirroredChange::read)?,
-                source_sequence: Sequence(r.u64()?),
-                horizon: r.option(Reader::time)?,
-            },
-            _ => return Err(r.malformed()),
-        };
-        Ok(AdvanceMirror { bucket, claim, step })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         steps::advance(context, self)

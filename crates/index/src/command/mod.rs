@@ -36,7 +36,6 @@ mod versions;
 
 use crate::apply::{Applied, Context};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::rows::Rows;
 pub use batch::{BatchChange, BatchCommand, ChangeBatchJob, CreateBatchJob};
 pub use buckets::{
     ActivateBucket, BucketCommand, CreateBucket, OpenBucket, PurgeBucket, PutBucketLock, PutBucketSetting,

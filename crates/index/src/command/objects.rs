@@ -2,17 +2,14 @@
 
 use super::family::{Payload, family};
 use super::stripes::{STRIPES, read_stripes_field, with_stripes};
-use super::values::{
-    attachment_fields, read_attachment_field, read_condition, read_etags, write_condition, write_etags,
-};
+use super::values::{attachment_fields, read_attachment_field};
 use super::{
     Attachments, CommandBody, CopyCondition, Fields, Governance, NewData, NewObject, TaggingDirective,
     Target, UndoKeys,
 };
 use crate::apply::{Applied, Context, objects};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{PartSummary, read_version_id, write_version_id};
-use crate::rows::Rows;
+use crate::codec::{Malformed, OrZero, Reader, Wire, Writer, wire};
+use crate::records::PartSummary;
 use esker_seal::{Salt, sealed_length};
 use esker_types::{DataId, ETagCondition, FormatLevel, Sequence, VersionId, WriteCondition};
 
@@ -37,6 +34,7 @@ pub struct PutObject {
     /// For a copy from another group, the parts of its source (scale 24).
     pub parts: Vec<PartSummary>,
 }
+wire! { PutObject { target, object, condition, entropy } without { attachments, parts } }
 
 /// The tag of [`PutObject::parts`].
 const PARTS: u8 = 4;
@@ -60,30 +58,16 @@ impl Payload for PutObject {
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        self.object.write(w);
-        write_condition(w, &self.condition);
-        w.u64(self.entropy);
+        self.write_to(w);
         if self.is_extended() {
-            self.attachments.write(w);
+            w.put(&self.attachments);
             self.attachments.write_encryption(w);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutObject {
-            target: Target::read(r)?,
-            object: NewObject::read(r)?,
-            condition: read_condition(r)?,
-            entropy: r.u64()?,
-            attachments: Attachments::default(),
-            parts: Vec::new(),
-        })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let put = Self::read(r)?;
-        Ok(PutObject { attachments: Attachments::read(r)?, ..put })
+        let put = Self::read_from(r)?;
+        Ok(PutObject { attachments: r.get()?, ..put })
     }
 
     fn is_extended(&self) -> bool {
@@ -102,18 +86,12 @@ impl Payload for PutObject {
 
     fn fields(&self) -> Fields {
         let parts = Some(&self.parts).filter(|parts| !parts.is_empty());
-        with_stripes(attachment_fields(&self.attachments), self.object.data.stored()).with(
-            PARTS,
-            parts,
-            |w, parts| {
-                w.list(parts, |w, part| part.write(w));
-            },
-        )
+        with_stripes(attachment_fields(&self.attachments), self.object.data.stored()).with(PARTS, parts)
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
         match tag {
-            PARTS => r.list(PartSummary::read).map(|parts| self.parts = parts),
+            PARTS => r.get().map(|parts| self.parts = parts),
             STRIPES => read_stripes_field(self.object.data.stored_mut(), tag, r),
             _ => read_attachment_field(&mut self.attachments, tag, r),
         }
@@ -159,6 +137,9 @@ pub struct CopyObject {
     /// The sequence that made the source, if a view has named it. Then it may be a kept version (snapshots 10). Needs level 5.
     pub source_sequence: Option<Sequence>,
 }
+wire! { CopyObject {
+    target, source, version, source_condition, headers, condition, entropy
+} without { attachments, tagging, source_sequence } }
 
 /// The tag of an optional field of [`CopyObject`].
 const SOURCE_SEQUENCE: u8 = 4;
@@ -170,49 +151,16 @@ impl Payload for CopyObject {
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        self.source.write(w);
-        w.option(self.version.as_ref(), write_version_id);
-        self.source_condition.write(w);
-        w.option(self.headers.as_ref(), |w, headers| {
-            w.pairs(headers);
-        });
-        write_condition(w, &self.condition);
-        w.u64(self.entropy);
+        self.write_to(w);
         if self.is_extended() {
-            self.attachments.write(w);
-            w.u8(match self.tagging {
-                TaggingDirective::Copy => 0,
-                TaggingDirective::Replace => 1,
-            });
+            w.put(&self.attachments).put(&self.tagging);
             self.attachments.write_encryption(w);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CopyObject {
-            target: Target::read(r)?,
-            source: Target::read(r)?,
-            version: r.option(read_version_id)?,
-            source_condition: CopyCondition::read(r)?,
-            headers: r.option(Reader::pairs)?,
-            condition: read_condition(r)?,
-            entropy: r.u64()?,
-            attachments: Attachments::default(),
-            tagging: TaggingDirective::Copy,
-            source_sequence: None,
-        })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let copy = Self::read(r)?;
-        let attachments = Attachments::read(r)?;
-        let tagging = match r.u8()? {
-            0 => TaggingDirective::Copy,
-            1 => TaggingDirective::Replace,
-            _ => return Err(r.malformed()),
-        };
-        Ok(CopyObject { attachments, tagging, ..copy })
+        let copy = Self::read_from(r)?;
+        Ok(CopyObject { attachments: r.get()?, tagging: r.get()?, ..copy })
     }
 
     fn is_extended(&self) -> bool {
@@ -230,8 +178,7 @@ impl Payload for CopyObject {
     }
 
     fn fields(&self) -> Fields {
-        attachment_fields(&self.attachments)
-            .with(SOURCE_SEQUENCE, self.source_sequence, |w, made| _ = w.u64(made.0))
+        attachment_fields(&self.attachments).with(SOURCE_SEQUENCE, self.source_sequence.as_ref())
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
@@ -262,6 +209,7 @@ pub struct DeleteObject {
     /// Whether retention in mode GOVERNANCE keeps the named version.
     pub governance: Governance,
 }
+wire! { DeleteObject { target, version, condition as OrZero, entropy } without { author, governance } }
 
 impl Payload for DeleteObject {
     const NUMBER: u8 = 22;
@@ -269,33 +217,16 @@ impl Payload for DeleteObject {
     const ADDS_DATA: bool = false;
 
     fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.option(self.version.as_ref(), write_version_id);
-        write_etags(w, self.condition.as_ref());
-        w.u64(self.entropy);
+        self.write_to(w);
         if self.is_extended() {
-            w.option(self.author.as_ref(), |w, author| {
-                w.text(author);
-            });
-            self.governance.write(w);
+            w.put(&self.author).put(&self.governance);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(DeleteObject {
-            target: Target::read(r)?,
-            version: r.option(read_version_id)?,
-            condition: read_etags(r)?,
-            entropy: r.u64()?,
-            author: None,
-            governance: Governance::Respected,
-        })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let delete = Self::read(r)?;
+        let delete = Self::read_from(r)?;
         let author = r.option(Reader::text)?;
-        Ok(DeleteObject { author, governance: Governance::read(r)?, ..delete })
+        Ok(DeleteObject { author, governance: r.get()?, ..delete })
     }
 
     fn is_extended(&self) -> bool {

@@ -2,9 +2,7 @@
 
 use super::family::Payload;
 use crate::apply::{Applied, Context, removals};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{read_version_id, write_version_id};
-use crate::rows::Rows;
+use crate::codec::wire;
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId};
 
 /// Removes versions and delete markers for good. What no longer is as expected stays, and so does what is locked.
@@ -15,6 +13,7 @@ pub struct RemoveVersions {
     /// What goes, at most [`REMOVALS_MAX`](super::CommandBody::REMOVALS_MAX) versions of all keys together.
     pub keys: Vec<KeyRemovals>,
 }
+wire! { RemoveVersions { bucket, keys } }
 
 /// The versions of one key that are to go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +27,7 @@ pub struct KeyRemovals {
     /// removed ones that were newer.
     pub versions: Vec<VersionRemoval>,
 }
+wire! { KeyRemovals { key, retained, versions } }
 
 /// A version that is to go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +37,7 @@ pub struct VersionRemoval {
     /// What else must hold. All of a key's versions are looked at before the first one goes.
     pub expected: Expected,
 }
+wire! { VersionRemoval { sequence, expected } }
 
 /// What must hold of a version that is to go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,62 +53,11 @@ pub enum Expected {
     /// It is the key's newest version.
     Newest,
 }
-
-impl VersionRemoval {
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.sequence.0);
-        match &self.expected {
-            Expected::Id(id) => write_version_id(w.u8(0), id),
-            Expected::Noncurrent { successor } => {
-                w.u8(1).u64(successor.0);
-            }
-            Expected::Newest => {
-                w.u8(2);
-            }
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<VersionRemoval, Malformed> {
-        let sequence = Sequence(r.u64()?);
-        let expected = match r.u8()? {
-            0 => Expected::Id(read_version_id(r)?),
-            1 => Expected::Noncurrent { successor: Sequence(r.u64()?) },
-            2 => Expected::Newest,
-            _ => return Err(r.malformed()),
-        };
-        Ok(VersionRemoval { sequence, expected })
-    }
-}
-
-fn read_key(r: &mut Reader) -> Result<ObjectKey, Malformed> {
-    ObjectKey::parse(r.text()?).map_err(|_| r.malformed())
-}
+wire! { enum Expected { 0 => Id(id), 1 => Noncurrent { successor }, 2 => Newest } }
 
 impl Payload for RemoveVersions {
     const NUMBER: u8 = 73;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).list(&self.keys, |w, removals| {
-            w.text(removals.key.as_str());
-            w.list(&removals.retained, |w, sequence| {
-                w.u64(sequence.0);
-            });
-            w.list(&removals.versions, |w, version| version.write(w));
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let bucket = BucketId(r.u64()?);
-        let keys = r.list(|r| {
-            Ok(KeyRemovals {
-                key: read_key(r)?,
-                retained: r.list(|r| r.u64().map(Sequence))?,
-                versions: r.list(VersionRemoval::read)?,
-            })
-        })?;
-        Ok(RemoveVersions { bucket, keys })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         removals::remove(context, self)
@@ -128,22 +78,11 @@ pub struct ExpireObjects {
     /// For the version ids of the delete markers.
     pub entropy: u64,
 }
+wire! { ExpireObjects { bucket, entropy, objects } }
 
 impl Payload for ExpireObjects {
     const NUMBER: u8 = 74;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).u64(self.entropy).list(&self.objects, |w, (key, current)| {
-            w.text(key.as_str()).u64(current.0);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let (bucket, entropy) = (BucketId(r.u64()?), r.u64()?);
-        let objects = r.list(|r| Ok((read_key(r)?, Sequence(r.u64()?))))?;
-        Ok(ExpireObjects { bucket, objects, entropy })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         removals::expire(context, self)

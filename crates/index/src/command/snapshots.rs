@@ -3,12 +3,9 @@
 use super::CommandBody;
 use super::family::{Payload, family};
 use crate::apply::{Applied, Context, kept, snapshots};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use crate::erase::ErasePlan;
-use crate::query::Wire;
-use crate::records::undo::{read_sequence, write_sequence, write_text};
-use crate::records::{Schedule, read_snapshot_name};
-use crate::rows::Rows;
+use crate::records::Schedule;
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, SnapshotName, Timestamp};
 
 family! {
@@ -24,6 +21,7 @@ pub struct ChangeSnapshots {
     /// What to do.
     pub change: SnapshotChange,
 }
+wire! { ChangeSnapshots { bucket, change } }
 
 /// What to do with snapshots. Periods count from the group's time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,70 +75,20 @@ pub enum SnapshotChange {
     /// One step of dropping the snapshots that have expired, or exceed their schedule's count.
     Expire,
 }
-
-pub(super) fn write_seconds(w: &mut Writer, seconds: Option<u32>) -> &mut Writer {
-    w.option(seconds, |w, seconds| _ = w.u32(seconds))
-}
+wire! { enum SnapshotChange {
+    0 => Take { name, at, keep_seconds, lock_seconds, author },
+    1 => Lock { name, seconds },
+    2 => Drop(name),
+    3 => Erase(key),
+    4 => Schedule { name, schedule, may_drop, author },
+    5 => TakeScheduled { schedule, slot, name },
+    6 => Expire,
+    7 => ErasePlanned(key, plan),
+} }
 
 impl Payload for ChangeSnapshots {
     const NUMBER: u8 = 180;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-        match &self.change {
-            SnapshotChange::Take { name, at, keep_seconds, lock_seconds, author } => {
-                write_seconds(write_sequence(w.u8(0).text(name.as_str()), *at), *keep_seconds);
-                write_text(write_seconds(w, *lock_seconds), author.as_deref())
-            }
-            SnapshotChange::Lock { name, seconds } => w.u8(1).text(name.as_str()).u32(*seconds),
-            SnapshotChange::Drop(name) => w.u8(2).text(name.as_str()),
-            SnapshotChange::Erase(key) => w.u8(3).text(key.as_str()),
-            SnapshotChange::Schedule { name, schedule, may_drop, author } => {
-                w.u8(4).text(name.as_str()).option(*schedule, |w, schedule| schedule.write(w));
-                write_text(w.flag(*may_drop), author.as_deref())
-            }
-            SnapshotChange::TakeScheduled { schedule, slot, name } => {
-                w.u8(5).text(schedule.as_str()).time(*slot).text(name.as_str())
-            }
-            SnapshotChange::Expire => w.u8(6),
-            SnapshotChange::ErasePlanned(key, plan) => {
-                plan.write_to(w.u8(7).text(key.as_str()));
-                w
-            }
-        };
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let bucket = BucketId(r.u64()?);
-        let change = match r.u8()? {
-            0 => SnapshotChange::Take {
-                name: read_snapshot_name(r)?,
-                at: read_sequence(r)?,
-                keep_seconds: r.option(Reader::u32)?,
-                lock_seconds: r.option(Reader::u32)?,
-                author: r.option(Reader::text)?,
-            },
-            1 => SnapshotChange::Lock { name: read_snapshot_name(r)?, seconds: r.u32()? },
-            2 => SnapshotChange::Drop(read_snapshot_name(r)?),
-            3 => SnapshotChange::Erase(ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?),
-            4 => SnapshotChange::Schedule {
-                name: read_snapshot_name(r)?,
-                schedule: r.option(Schedule::read)?,
-                may_drop: r.flag()?,
-                author: r.option(Reader::text)?,
-            },
-            5 => SnapshotChange::TakeScheduled {
-                schedule: read_snapshot_name(r)?,
-                slot: r.time()?,
-                name: read_snapshot_name(r)?,
-            },
-            6 => SnapshotChange::Expire,
-            7 => SnapshotChange::ErasePlanned(Wire::read_from(r)?, Wire::read_from(r)?),
-            _ => return Err(r.malformed()),
-        };
-        Ok(ChangeSnapshots { bucket, change })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         snapshots::change(context, self)
@@ -161,6 +109,7 @@ pub struct ReleaseKept {
     /// The incarnation.
     pub bucket: BucketId,
 }
+wire! { ReleaseKept { bucket } }
 
 impl ReleaseKept {
     /// Most versions that one command examines or erases.
@@ -170,14 +119,6 @@ impl ReleaseKept {
 impl Payload for ReleaseKept {
     const NUMBER: u8 = 181;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ReleaseKept { bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         kept::release(context, self.bucket)

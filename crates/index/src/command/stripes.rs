@@ -4,9 +4,8 @@ use super::BanShards;
 use super::family::{Payload, family};
 use super::{CommandBody, Fields, PutReport, ReclaimStep, SetErasure, StoredData};
 use crate::apply::{Applied, Context, staging, stripes};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{Record, StripeRecord, read_blob, write_blob};
-use crate::rows::Rows;
+use crate::codec::{Malformed, Reader, encoding, wire};
+use crate::records::{Bare, StripeRecord};
 use esker_types::{BlobId, DataId, FormatLevel, Timestamp};
 
 family! {
@@ -22,6 +21,7 @@ pub struct NewStripes {
     /// Each stripe with its blob's chunk number, in any order. At most [`CommandBody::SHARDS_MAX`] shards in all.
     pub stripes: Vec<(u32, StripeRecord)>,
 }
+wire! { NewStripes { staged_before, stripes as Vec<NumberedStripe> } }
 
 impl NewStripes {
     /// Whether the upload has no stripe at all, here or staged.
@@ -33,15 +33,6 @@ impl NewStripes {
     pub(super) fn new_shards(&self) -> impl Iterator<Item = (DataId, u64)> {
         self.stripes.iter().flat_map(|(_, stripe)| stripe.shard_data()).filter(|(id, _)| id.is_shard())
     }
-
-    fn write(&self, w: &mut Writer) {
-        w.u32(self.staged_before).list(&self.stripes, |w, (chunk, stripe)| stripe.write(w.u32(*chunk)));
-    }
-
-    fn read(r: &mut Reader) -> Result<NewStripes, Malformed> {
-        let staged_before = r.u32()?;
-        Ok(NewStripes { staged_before, stripes: r.list(|r| Ok((r.u32()?, StripeRecord::read(r)?)))? })
-    }
 }
 
 /// The tag of the stripes among the optional fields of commands with stored data.
@@ -50,7 +41,7 @@ pub(super) const STRIPES: u8 = 3;
 /// Adds the optional field that a command's stored data needs.
 pub(super) fn with_stripes(fields: Fields, stored: Option<&StoredData>) -> Fields {
     let stripes = stored.map(|stored| &stored.stripes).filter(|stripes| !stripes.is_empty());
-    fields.with(STRIPES, stripes, |w, stripes| stripes.write(w))
+    fields.with(STRIPES, stripes)
 }
 
 pub(super) fn read_stripes_field(
@@ -59,7 +50,7 @@ pub(super) fn read_stripes_field(
     r: &mut Reader,
 ) -> Result<(), Malformed> {
     match (tag, stored) {
-        (STRIPES, Some(stored)) => NewStripes::read(r).map(|stripes| stored.stripes = stripes),
+        (STRIPES, Some(stored)) => r.get().map(|stripes| stored.stripes = stripes),
         _ => Err(r.malformed()),
     }
 }
@@ -74,6 +65,7 @@ pub struct StripeChange {
     /// Its row from now on. A shard that stays keeps its number and its node, and the code with them.
     pub new: StripeRecord,
 }
+wire! { StripeChange { blob, seen as Option<Bare>, new as Bare } }
 
 impl StripeChange {
     /// How many shards it adds and removes, which counts against [`CommandBody::SHARDS_MAX`].
@@ -97,31 +89,13 @@ pub struct SetStripes {
     /// Together they add and remove at most [`CommandBody::SHARDS_MAX`] shards.
     pub changes: Vec<StripeChange>,
 }
+wire! { SetStripes { changes } }
 
 impl Payload for SetStripes {
     const NUMBER: u8 = 220;
 
     // Repairs must continue on a full disk, and coding frees space.
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.changes, |w, StripeChange { blob, seen, new }| {
-            write_blob(w, *blob);
-            w.option(seen.as_ref(), |w, seen| seen.write(w));
-            new.write(w);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let changes = r.list(|r| {
-            Ok(StripeChange {
-                blob: read_blob(r)?,
-                seen: r.option(StripeRecord::read)?,
-                new: StripeRecord::read(r)?,
-            })
-        })?;
-        Ok(SetStripes { changes })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         stripes::set(context, self)
@@ -146,23 +120,12 @@ pub struct StageStripes {
     /// At least one stripe in an upload's first command. A later one without any only renews the date (erasure 37).
     pub stripes: NewStripes,
 }
+wire! { StageStripes { data, length, stripes } }
 
 impl Payload for StageStripes {
     const NUMBER: u8 = 221;
 
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.stripes.write(w.raw(self.data.as_bytes()).u64(self.length));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(StageStripes {
-            data: DataId::from_bytes(r.array()?),
-            length: r.u64()?,
-            stripes: NewStripes::read(r)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         staging::stage(context, self)
@@ -186,21 +149,11 @@ pub struct DiscardStaged {
     /// Only data whose last stripes were staged before this, by the group's logical time.
     pub before: Timestamp,
 }
+wire! { DiscardStaged { data, before } }
 
 impl Payload for DiscardStaged {
     const NUMBER: u8 = 222;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.data, |w, data| {
-            w.raw(data.as_bytes());
-        });
-        w.time(self.before);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(DiscardStaged { data: r.list(|r| r.array().map(DataId::from_bytes))?, before: r.time()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         staging::discard_abandoned(context, self)
@@ -221,22 +174,11 @@ pub struct DropStripes {
     /// Where the previous command with these steps stopped, so that no scan steps over the rows that it deleted.
     pub from: Option<BlobId>,
 }
+wire! { DropStripes { steps, from } }
 
 impl Payload for DropStripes {
     const NUMBER: u8 = 223;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.steps, |w, step| {
-            w.u64(step.entry).u32(step.reclaimed);
-        });
-        w.option(self.from, write_blob);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let steps = r.list(|r| Ok(ReclaimStep { entry: r.u64()?, reclaimed: r.u32()? }))?;
-        Ok(DropStripes { steps, from: r.option(read_blob)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         stripes::drop_garbage(context, self)
@@ -245,4 +187,11 @@ impl Payload for DropStripes {
     fn level(&self) -> FormatLevel {
         FormatLevel::Five
     }
+}
+
+encoding! {
+    /// A chunk's number and the bare fields of its stripe.
+    NumberedStripe for (u32, StripeRecord):
+        |(chunk, stripe), w| Bare::write(stripe, w.u32(*chunk)),
+        |r| Ok((r.u32()?, Bare::read(r)?))
 }

@@ -3,7 +3,7 @@
 use super::CommandBody;
 use super::family::{Payload, Scope, family};
 use crate::apply::{Applied, Context, queues, targets};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{encoding, wire};
 use crate::records::{ExternalTarget, QueueAttributes, Receipt};
 use bytes::Bytes;
 use esker_types::FormatLevel;
@@ -21,6 +21,7 @@ pub struct ChangeTarget {
     /// What to do.
     pub change: TargetChange,
 }
+wire! { ChangeTarget { target, change } }
 
 /// What to do with a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,49 +48,20 @@ pub enum TargetChange {
     /// Removes a queue with its messages.
     DeleteQueue,
 }
+wire! { enum TargetChange {
+    0 => Add(external),
+    1 => Replace(external),
+    2 => Remove,
+    3 => CreateQueue(attributes),
+    4 => ConfigureQueue { visibility_seconds, retention_seconds, wait_seconds },
+    5 => PurgeQueue,
+    6 => DeleteQueue,
+} }
 
 impl Payload for ChangeTarget {
     const NUMBER: u8 = 246;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.text(&self.target);
-        match &self.change {
-            TargetChange::Add(external) => external.write(w.u8(0)),
-            TargetChange::Replace(external) => external.write(w.u8(1)),
-            TargetChange::Remove => _ = w.u8(2),
-            TargetChange::CreateQueue(attributes) => attributes.write(w.u8(3)),
-            TargetChange::ConfigureQueue { visibility_seconds, retention_seconds, wait_seconds } => {
-                w.u8(4);
-                for seconds in [visibility_seconds, retention_seconds, wait_seconds] {
-                    w.option(*seconds, |w, seconds| _ = w.u32(seconds));
-                }
-            }
-            TargetChange::PurgeQueue => _ = w.u8(5),
-            TargetChange::DeleteQueue => _ = w.u8(6),
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ChangeTarget {
-            target: r.text()?,
-            change: match r.u8()? {
-                0 => TargetChange::Add(ExternalTarget::read(r)?),
-                1 => TargetChange::Replace(ExternalTarget::read(r)?),
-                2 => TargetChange::Remove,
-                3 => TargetChange::CreateQueue(QueueAttributes::read(r)?),
-                4 => TargetChange::ConfigureQueue {
-                    visibility_seconds: r.option(Reader::u32)?,
-                    retention_seconds: r.option(Reader::u32)?,
-                    wait_seconds: r.option(Reader::u32)?,
-                },
-                5 => TargetChange::PurgeQueue,
-                6 => TargetChange::DeleteQueue,
-                _ => return Err(r.malformed()),
-            },
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         targets::change(context, self)
@@ -108,6 +80,7 @@ pub struct ChangeQueue {
     /// What to do.
     pub change: QueueChange,
 }
+wire! { ChangeQueue { target, change } }
 
 /// What to do with the messages of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,6 +101,13 @@ pub enum QueueChange {
     /// One step of deleting the messages that are past the retention period.
     Trim,
 }
+wire! { enum QueueChange {
+    0 => Send(bodies),
+    1 => Receive { max, visibility_seconds },
+    2 => Delete(receipts),
+    3 => SetVisibility(entries as Vec<SecondsFirst>),
+    4 => Trim,
+} }
 
 impl ChangeQueue {
     /// Most messages that one command sends.
@@ -142,38 +122,6 @@ impl Payload for ChangeQueue {
     const NUMBER: u8 = 247;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.text(&self.target);
-        match &self.change {
-            QueueChange::Send(bodies) => w.u8(0).list(bodies, |w, body| _ = w.bytes(body)),
-            QueueChange::Receive { max, visibility_seconds } => {
-                w.u8(1).u32(*max).option(*visibility_seconds, |w, seconds| _ = w.u32(seconds))
-            }
-            QueueChange::Delete(receipts) => w.u8(2).list(receipts, |w, receipt| receipt.write(w)),
-            QueueChange::SetVisibility(entries) => {
-                w.u8(3).list(entries, |w, (receipt, seconds)| receipt.write(w.u32(*seconds)))
-            }
-            QueueChange::Trim => w.u8(4),
-        };
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ChangeQueue {
-            target: r.text()?,
-            change: match r.u8()? {
-                0 => QueueChange::Send(r.list(Reader::bytes)?),
-                1 => QueueChange::Receive { max: r.u32()?, visibility_seconds: r.option(Reader::u32)? },
-                2 => QueueChange::Delete(r.list(Receipt::read)?),
-                3 => QueueChange::SetVisibility(r.list(|r| {
-                    let seconds = r.u32()?;
-                    Ok((Receipt::read(r)?, seconds))
-                })?),
-                4 => QueueChange::Trim,
-                _ => return Err(r.malformed()),
-            },
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         queues::change(context, self)
@@ -191,17 +139,12 @@ impl Payload for ChangeQueue {
 /// One step of deleting the messages of queues that were purged or deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SweepQueues;
+wire! { SweepQueues {} }
 
 impl Payload for SweepQueues {
     const NUMBER: u8 = 248;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, _: &mut Writer) {}
-
-    fn read(_: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SweepQueues)
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         queues::sweep(context)
@@ -210,4 +153,11 @@ impl Payload for SweepQueues {
     fn level(&self) -> FormatLevel {
         FormatLevel::Five
     }
+}
+
+encoding! {
+    /// A visibility timeout, then the receipt that it is for.
+    SecondsFirst for (Receipt, u32):
+        |(receipt, seconds), w| w.put(seconds).put(receipt),
+        |r| r.get().map(|(seconds, receipt)| (receipt, seconds))
 }

@@ -3,9 +3,7 @@
 use super::CommandBody;
 use super::family::Payload;
 use crate::apply::{Applied, Context, undo};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::undo::{read_sequence, write_sequence};
-use crate::rows::Rows;
+use crate::codec::wire;
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
 
 /// Takes up to [`UNDO_KEYS_MAX`](CommandBody::UNDO_KEYS_MAX) keys back to an earlier state, by new versions: it removes none.
@@ -21,6 +19,7 @@ pub struct UndoKeys {
     /// For the version ids.
     pub entropy: u64,
 }
+wire! { UndoKeys { bucket, keys, author, entropy } }
 
 /// A key that is to be taken back.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,36 +31,11 @@ pub struct UndoneKey {
     /// The sequence of the version that a new one shall be like; none for a delete marker.
     pub restored: Option<Sequence>,
 }
+wire! { UndoneKey { key, expected, restored } }
 
 impl Payload for UndoKeys {
     const NUMBER: u8 = 80;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).list(&self.keys, |w, key| {
-            write_sequence(w.text(key.key.as_str()), key.expected);
-            write_sequence(w, key.restored);
-        });
-        w.option(self.author.as_ref(), |w, author| {
-            w.text(author);
-        });
-        w.u64(self.entropy);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(UndoKeys {
-            bucket: BucketId(r.u64()?),
-            keys: r.list(|r| {
-                Ok(UndoneKey {
-                    key: ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?,
-                    expected: read_sequence(r)?,
-                    restored: read_sequence(r)?,
-                })
-            })?,
-            author: r.option(Reader::text)?,
-            entropy: r.u64()?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         undo::apply(context, self)

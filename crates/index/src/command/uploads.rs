@@ -2,12 +2,11 @@
 
 use super::family::{Payload, family};
 use super::stripes::{read_stripes_field, with_stripes};
-use super::values::{attachment_fields, read_attachment_field, read_condition, write_condition};
+use super::values::{attachment_fields, read_attachment_field};
 use super::{Attachments, CommandBody, CompletePart, Fields, StoredData, Target};
 use crate::apply::{Applied, Context, uploads};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{UploadChecksum, read_upload_checksum, write_upload_checksum};
-use crate::rows::Rows;
+use crate::codec::{Checksums, Fingerprint, Malformed, Reader, Wire, Writer, encoding, wire};
+use crate::records::UploadChecksum;
 use esker_seal::{Salt, sealed_length};
 use esker_types::{Checksum, DataId, ETag, FormatLevel, ObjectChecksum, UploadId, WriteCondition};
 
@@ -32,6 +31,7 @@ pub struct CreateUpload {
     /// See [`UploadRecord::condition_headers`](crate::records::UploadRecord::condition_headers).
     pub condition_headers: Option<Vec<(String, String)>>,
 }
+wire! { CreateUpload { target, upload, headers, checksum } without { attachments, condition_headers } }
 
 /// The tag of an optional field of [`CreateUpload`].
 const CONDITION_HEADERS: u8 = 2;
@@ -43,29 +43,16 @@ impl Payload for CreateUpload {
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.raw(self.upload.as_bytes()).pairs(&self.headers);
-        write_upload_checksum(w, self.checksum);
+        self.write_to(w);
         if self.is_extended() {
-            self.attachments.write(w);
+            w.put(&self.attachments);
             self.attachments.write_encryption(w);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CreateUpload {
-            target: Target::read(r)?,
-            upload: read_upload(r)?,
-            headers: r.pairs()?,
-            checksum: read_upload_checksum(r)?,
-            attachments: Attachments::default(),
-            condition_headers: None,
-        })
-    }
-
     fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let create = Self::read(r)?;
-        Ok(CreateUpload { attachments: Attachments::read(r)?, ..create })
+        let create = Self::read_from(r)?;
+        Ok(CreateUpload { attachments: r.get()?, ..create })
     }
 
     fn is_extended(&self) -> bool {
@@ -83,18 +70,12 @@ impl Payload for CreateUpload {
     }
 
     fn fields(&self) -> Fields {
-        attachment_fields(&self.attachments).with(
-            CONDITION_HEADERS,
-            self.condition_headers.as_ref(),
-            |w, headers| {
-                w.pairs(headers);
-            },
-        )
+        attachment_fields(&self.attachments).with(CONDITION_HEADERS, self.condition_headers.as_ref())
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
         match tag {
-            CONDITION_HEADERS => r.pairs().map(|headers| self.condition_headers = Some(headers)),
+            CONDITION_HEADERS => r.get().map(|headers| self.condition_headers = Some(headers)),
             _ => read_attachment_field(&mut self.attachments, tag, r),
         }
     }
@@ -128,6 +109,9 @@ pub struct PutPart {
     /// What its data is encrypted with, as all data of the upload is or none.
     pub salt: Option<Salt>,
 }
+wire! { PutPart {
+    target, upload, number, size, etag as Fingerprint, checksums as Checksums, data as PartData
+} without { salt } }
 
 impl PutPart {
     /// The length of what is stored of it.
@@ -142,40 +126,14 @@ impl Payload for PutPart {
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.raw(self.upload.as_bytes()).u16(self.number).u64(self.size).etag(&self.etag);
-        w.checksums(&self.checksums);
-        match &self.data {
-            None => {
-                w.u8(0);
-            }
-            Some(stored) => stored.write(w, [1, 2]),
-        }
+        self.write_to(w);
         if let Some(salt) = &self.salt {
             w.raw(&salt.0);
         }
     }
 
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutPart {
-            target: Target::read(r)?,
-            upload: read_upload(r)?,
-            number: r.u16()?,
-            size: r.u64()?,
-            etag: r.etag()?,
-            checksums: r.checksums()?,
-            data: match r.u8()? {
-                0 => None,
-                1 => Some(StoredData::read_complete(r)?),
-                2 => Some(StoredData::read_late(r)?),
-                _ => return Err(r.malformed()),
-            },
-            salt: None,
-        })
-    }
-
     fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
-        let part = Self::read(r)?;
+        let part = Self::read_from(r)?;
         Ok(PutPart { salt: Some(Salt(r.array()?)), ..part })
     }
 
@@ -225,36 +183,11 @@ pub struct CompleteUpload {
     /// For the version id.
     pub entropy: u64,
 }
+wire! { CompleteUpload { target, upload, parts, etag as Fingerprint, checksum, size, condition, entropy } }
 
 impl Payload for CompleteUpload {
     const NUMBER: u8 = 32;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.raw(self.upload.as_bytes()).list(&self.parts, |w, part| part.write(w));
-        w.etag(&self.etag).option(self.checksum.as_ref(), |w, checksum| {
-            w.object_checksum(checksum);
-        });
-        w.option(self.size, |w, size| {
-            w.u64(size);
-        });
-        write_condition(w, &self.condition);
-        w.u64(self.entropy);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CompleteUpload {
-            target: Target::read(r)?,
-            upload: read_upload(r)?,
-            parts: r.list(CompletePart::read)?,
-            etag: r.etag()?,
-            checksum: r.option(Reader::object_checksum)?,
-            size: r.option(Reader::u64)?,
-            condition: read_condition(r)?,
-            entropy: r.u64()?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         uploads::complete(context, self)
@@ -275,25 +208,28 @@ pub struct AbortUpload {
     /// The upload.
     pub upload: UploadId,
 }
+wire! { AbortUpload { target, upload } }
 
 impl Payload for AbortUpload {
     const NUMBER: u8 = 33;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.raw(self.upload.as_bytes());
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(AbortUpload { target: Target::read(r)?, upload: read_upload(r)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         uploads::abort(context, self)
     }
 }
 
-fn read_upload(r: &mut Reader) -> Result<UploadId, Malformed> {
-    Ok(UploadId::from_bytes(r.array()?))
+encoding! {
+    /// A part's data: none, complete, or with late replicas.
+    PartData for Option<StoredData>:
+        |data, w| match data {
+            None => _ = w.u8(0),
+            Some(stored) => stored.write(w, [1, 2]),
+        },
+        |r| match r.u8()? {
+            0 => Ok(None),
+            1 => StoredData::read_complete(r).map(Some),
+            2 => StoredData::read_late(r).map(Some),
+            _ => Err(r.malformed()),
+        }
 }

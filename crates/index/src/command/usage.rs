@@ -2,8 +2,7 @@
 
 use super::family::Payload;
 use crate::apply::{Applied, Context, account_quota, count_usage, usage};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::rows::Rows;
+use crate::codec::wire;
 use esker_types::{BucketId, FormatLevel, Timestamp};
 
 /// Counts a part of what a bucket held before its group counted usage. To be repeated until it is finished.
@@ -12,18 +11,11 @@ pub struct CountUsage {
     /// The incarnation.
     pub bucket: BucketId,
 }
+wire! { CountUsage { bucket } }
 
 impl Payload for CountUsage {
     const NUMBER: u8 = 28;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CountUsage { bucket: BucketId(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         count_usage::count(context, self)
@@ -42,20 +34,11 @@ pub struct PutBucketQuota {
     /// Most bytes from now on; none for no limit.
     pub quota: Option<u64>,
 }
+wire! { PutBucketQuota { bucket, quota } }
 
 impl Payload for PutBucketQuota {
     const NUMBER: u8 = 29;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).option(self.quota, |w, quota| {
-            w.u64(quota);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutBucketQuota { bucket: BucketId(r.u64()?), quota: r.option(Reader::u64)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         usage::put_quota(context, self)
@@ -74,18 +57,11 @@ pub struct SampleUsage {
     /// When the day began.
     pub day: Timestamp,
 }
+wire! { SampleUsage { bucket, day } }
 
 impl Payload for SampleUsage {
     const NUMBER: u8 = 170;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).u64(self.day.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SampleUsage { bucket: BucketId(r.u64()?), day: Timestamp(r.u64()?) })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         usage::sample(context, self)
@@ -104,20 +80,11 @@ pub struct PutAccountQuota {
     /// Most bytes from now on; none for no limit.
     pub quota: Option<u64>,
 }
+wire! { PutAccountQuota { owner, quota } }
 
 impl Payload for PutAccountQuota {
     const NUMBER: u8 = 143;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.text(&self.owner).option(self.quota, |w, quota| {
-            w.u64(quota);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutAccountQuota { owner: r.text()?, quota: r.option(Reader::u64)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         account_quota::put(context, self)
@@ -134,6 +101,7 @@ pub struct ShareQuotas {
     /// At most [`ShareQuotas::ACCOUNTS_MAX`].
     pub accounts: Vec<QuotaShare>,
 }
+wire! { ShareQuotas { accounts } }
 
 impl ShareQuotas {
     /// Most accounts of one command.
@@ -150,25 +118,11 @@ pub struct QuotaShare {
     /// Its bytes in all other groups.
     pub elsewhere: u64,
 }
+wire! { QuotaShare { owner, elsewhere, quota } }
 
 impl Payload for ShareQuotas {
     const NUMBER: u8 = 144;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.accounts, |w, QuotaShare { owner, quota, elsewhere }| {
-            w.text(owner).u64(*elsewhere).option(*quota, |w, quota| {
-                w.u64(quota);
-            });
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let share = |r: &mut Reader| {
-            Ok(QuotaShare { owner: r.text()?, elsewhere: r.u64()?, quota: r.option(Reader::u64)? })
-        };
-        Ok(ShareQuotas { accounts: r.list(share)? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         account_quota::share(context, self)

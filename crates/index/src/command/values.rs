@@ -1,12 +1,12 @@
 //! What commands are made of.
 
 use super::{Attachments, Fields, NewStripes};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{ObjectRecord, read_nodes, write_nodes};
+use crate::codec::{Fingerprint, Malformed, OrZero, Reader, Writer, wire};
+use crate::records::ObjectRecord;
 use bytes::Bytes;
 use esker_types::{
     BucketId, Checksum, DataId, ETag, ETagCondition, ManifestId, NodeId, ObjectChecksum, ObjectKey,
-    PlacementEpoch, PlacementGroup, StorageClass, VersionLock, WriteCondition,
+    PlacementEpoch, PlacementGroup, StorageClass, VersionLock,
 };
 
 /// A key in a bucket.
@@ -17,19 +17,7 @@ pub struct Target {
     /// The key.
     pub key: ObjectKey,
 }
-
-impl Target {
-    pub(super) fn write(&self, w: &mut Writer) {
-        w.u64(self.bucket.0).text(self.key.as_str());
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<Target, Malformed> {
-        Ok(Target {
-            bucket: BucketId(r.u64()?),
-            key: ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?,
-        })
-    }
-}
+wire! { Target { bucket, key } }
 
 /// The data of a new object or part.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +29,19 @@ pub enum NewData {
     /// On the write quorum's disks already.
     Stored(StoredData),
 }
+wire! {
+    NewData: |data, w| match data {
+        NewData::Empty => _ = w.u8(0),
+        NewData::Inline(bytes) => _ = w.u8(1).bytes(bytes),
+        NewData::Stored(stored) => stored.write(w, [2, 3]),
+    }, |r| match r.u8()? {
+        0 => Ok(NewData::Empty),
+        1 => r.bytes().map(NewData::Inline),
+        2 => StoredData::read_complete(r).map(NewData::Stored),
+        3 => StoredData::read_late(r).map(NewData::Stored),
+        _ => Err(r.malformed()),
+    };
+}
 
 impl NewData {
     pub(super) fn stored(&self) -> Option<&StoredData> {
@@ -49,28 +50,6 @@ impl NewData {
 
     pub(super) fn stored_mut(&mut self) -> Option<&mut StoredData> {
         if let NewData::Stored(stored) = self { Some(stored) } else { None }
-    }
-
-    pub(super) fn write(&self, w: &mut Writer) {
-        match self {
-            NewData::Empty => {
-                w.u8(0);
-            }
-            NewData::Inline(bytes) => {
-                w.u8(1).bytes(bytes);
-            }
-            NewData::Stored(stored) => stored.write(w, [2, 3]),
-        }
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<NewData, Malformed> {
-        Ok(match r.u8()? {
-            0 => NewData::Empty,
-            1 => NewData::Inline(r.bytes()?),
-            2 => NewData::Stored(StoredData::read_complete(r)?),
-            3 => NewData::Stored(StoredData::read_late(r)?),
-            _ => return Err(r.malformed()),
-        })
     }
 }
 
@@ -103,7 +82,7 @@ impl StoredData {
         if self.late.is_empty() {
             w.u8(complete).raw(self.data.as_bytes());
         } else {
-            write_nodes(w.u8(late).raw(self.data.as_bytes()), &self.late);
+            w.u8(late).put(&self.data).put(&self.late);
         }
     }
 
@@ -115,7 +94,7 @@ impl StoredData {
     /// What follows the number of data with late nodes; without any it has the other one.
     pub(super) fn read_late(r: &mut Reader) -> Result<StoredData, Malformed> {
         let complete = StoredData::read_complete(r)?;
-        let stored = StoredData { late: read_nodes(r)?, ..complete };
+        let stored = StoredData { late: r.get()?, ..complete };
         if stored.late.is_empty() { Err(r.malformed()) } else { Ok(stored) }
     }
 }
@@ -134,6 +113,7 @@ pub struct NewObject {
     /// Its bytes.
     pub data: NewData,
 }
+wire! { NewObject { size, etag, checksum, headers, data } }
 
 impl NewObject {
     /// Its record, before it has its attachments.
@@ -151,25 +131,6 @@ impl NewObject {
             storage_class,
         }
     }
-
-    pub(super) fn write(&self, w: &mut Writer) {
-        w.u64(self.size).object_etag(&self.etag);
-        w.option(self.checksum.as_ref(), |w, checksum| {
-            w.object_checksum(checksum);
-        });
-        w.pairs(&self.headers);
-        self.data.write(w);
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<NewObject, Malformed> {
-        Ok(NewObject {
-            size: r.u64()?,
-            etag: r.object_etag()?,
-            checksum: r.option(Reader::object_checksum)?,
-            headers: r.pairs()?,
-            data: NewData::read(r)?,
-        })
-    }
 }
 
 /// Conditions on the source of a copy. Dates are in whole seconds.
@@ -184,27 +145,9 @@ pub struct CopyCondition {
     /// `x-amz-copy-source-if-unmodified-since`, seconds since the epoch.
     pub if_unmodified_since: Option<u64>,
 }
-
-impl CopyCondition {
-    pub(super) fn write(&self, w: &mut Writer) {
-        write_etags(w, self.if_match.as_ref());
-        write_etags(w, self.if_none_match.as_ref());
-        for date in [self.if_modified_since, self.if_unmodified_since] {
-            w.option(date, |w, date| {
-                w.u64(date);
-            });
-        }
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<CopyCondition, Malformed> {
-        Ok(CopyCondition {
-            if_match: read_etags(r)?,
-            if_none_match: read_etags(r)?,
-            if_modified_since: r.option(Reader::u64)?,
-            if_unmodified_since: r.option(Reader::u64)?,
-        })
-    }
-}
+wire! { CopyCondition {
+    if_match as OrZero, if_none_match as OrZero, if_modified_since, if_unmodified_since
+} }
 
 /// Which tags a copy has: `x-amz-tagging-directive`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -215,6 +158,7 @@ pub enum TaggingDirective {
     /// Those that are attached to the copy.
     Replace,
 }
+wire! { enum TaggingDirective { 0 => Copy, 1 => Replace } }
 
 /// Whether retention in mode GOVERNANCE binds a command. In mode COMPLIANCE it always does, and so do legal holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -225,16 +169,7 @@ pub enum Governance {
     /// Its sender may bypass it, and says so: `x-amz-bypass-governance-retention`.
     Bypassed,
 }
-
-impl Governance {
-    pub(super) fn write(self, w: &mut Writer) {
-        w.flag(self == Governance::Bypassed);
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<Governance, Malformed> {
-        Ok(if r.flag()? { Governance::Bypassed } else { Governance::Respected })
-    }
-}
+wire! { enum Governance { 0 => Respected, 1 => Bypassed } }
 
 /// One part that CompleteMultipartUpload names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -246,18 +181,7 @@ pub struct CompletePart {
     /// Its checksum, if the client repeats it.
     pub checksum: Option<Checksum>,
 }
-
-impl CompletePart {
-    pub(super) fn write(&self, w: &mut Writer) {
-        w.u16(self.number).etag(&self.etag).option(self.checksum.as_ref(), |w, checksum| {
-            w.checksum(checksum);
-        });
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<CompletePart, Malformed> {
-        Ok(CompletePart { number: r.u16()?, etag: r.etag()?, checksum: r.option(Reader::checksum)? })
-    }
-}
+wire! { CompletePart { number, etag as Fingerprint, checksum } }
 
 /// A change of the nodes of one placement group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -269,6 +193,7 @@ pub struct PlannedMove {
     /// The nodes that are to have the group's blobs, in order of preference.
     pub target: Vec<NodeId>,
 }
+wire! { PlannedMove { group, epoch, target } }
 
 /// A step of a garbage entry that is to be reclaimed: its next [`CommandBody::DATA_IDS_MAX`] data ids.
 ///
@@ -280,43 +205,14 @@ pub struct ReclaimStep {
     /// How many of its data ids were reclaimed before; another number changes nothing.
     pub reclaimed: u32,
 }
-
-pub(super) fn write_etags(w: &mut Writer, condition: Option<&ETagCondition>) {
-    match condition {
-        None => w.u8(0),
-        Some(ETagCondition::Any) => w.u8(1),
-        Some(ETagCondition::Tags(tags)) => w.u8(2).list(tags, |w, tag| {
-            w.etag(tag);
-        }),
-    };
-}
-
-pub(super) fn read_etags(r: &mut Reader) -> Result<Option<ETagCondition>, Malformed> {
-    match r.u8()? {
-        0 => Ok(None),
-        1 => Ok(Some(ETagCondition::Any)),
-        2 => Ok(Some(ETagCondition::Tags(r.list(Reader::etag)?))),
-        _ => Err(r.malformed()),
-    }
-}
-
-pub(super) fn write_condition(w: &mut Writer, condition: &WriteCondition) {
-    write_etags(w, condition.if_match.as_ref());
-    write_etags(w, condition.if_none_match.as_ref());
-}
-
-pub(super) fn read_condition(r: &mut Reader) -> Result<WriteCondition, Malformed> {
-    Ok(WriteCondition { if_match: read_etags(r)?, if_none_match: read_etags(r)? })
-}
+wire! { ReclaimStep { entry, reclaimed } }
 
 /// The tag of the storage class among the optional fields of commands with attachments.
 const STORAGE_CLASS: u8 = 1;
 
 /// The optional fields of a command that its attachments need.
 pub(super) fn attachment_fields(attachments: &Attachments) -> Fields {
-    Fields::default().with(STORAGE_CLASS, attachments.storage_class.unless_standard(), |w, class| {
-        w.storage_class(class);
-    })
+    Fields::default().with(STORAGE_CLASS, attachments.storage_class.unless_standard().as_ref())
 }
 
 pub(super) fn read_attachment_field(
@@ -325,7 +221,7 @@ pub(super) fn read_attachment_field(
     r: &mut Reader,
 ) -> Result<(), Malformed> {
     match tag {
-        STORAGE_CLASS => attachments.storage_class = r.storage_class()?,
+        STORAGE_CLASS => attachments.storage_class = r.get()?,
         _ => return Err(r.malformed()),
     }
     Ok(())

@@ -5,11 +5,7 @@
 use super::family::{Payload, family};
 use super::{CommandBody, ExpireObjects, Governance, RemoveVersions, Target};
 use crate::apply::{Applied, Context, attachments, locks};
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{
-    read_legal_hold, read_retention, read_version_id, write_legal_hold, write_retention, write_version_id,
-};
-use crate::rows::Rows;
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::{FormatLevel, LegalHold, Retention, VersionId};
 
@@ -28,19 +24,11 @@ pub struct PutTags {
     /// All of its tags from now on, in the bounds of [`Attachments`](crate::records::Attachments).
     pub tags: Vec<(String, String)>,
 }
+wire! { PutTags { target, version, tags } }
 
 impl Payload for PutTags {
     const NUMBER: u8 = 70;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.option(self.version.as_ref(), write_version_id).pairs(&self.tags);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutTags { target: Target::read(r)?, version: r.option(read_version_id)?, tags: r.pairs()? })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         attachments::put_tags(context, self)
@@ -67,25 +55,11 @@ pub struct PutRetention {
     /// Whether one in mode GOVERNANCE can only be prolonged.
     pub governance: Governance,
 }
+wire! { PutRetention { target, version, retention, governance } }
 
 impl Payload for PutRetention {
     const NUMBER: u8 = 71;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        write_retention(w.option(self.version.as_ref(), write_version_id), self.retention);
-        self.governance.write(w);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutRetention {
-            target: Target::read(r)?,
-            version: r.option(read_version_id)?,
-            retention: read_retention(r)?,
-            governance: Governance::read(r)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         locks::put_retention(context, self)
@@ -106,23 +80,11 @@ pub struct PutLegalHold {
     /// Whether it is held.
     pub hold: LegalHold,
 }
+wire! { PutLegalHold { target, version, hold } }
 
 impl Payload for PutLegalHold {
     const NUMBER: u8 = 72;
     const ADDS_DATA: bool = false;
-
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        write_legal_hold(w.option(self.version.as_ref(), write_version_id), self.hold);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutLegalHold {
-            target: Target::read(r)?,
-            version: r.option(read_version_id)?,
-            hold: read_legal_hold(r)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         locks::put_legal_hold(context, self)
@@ -143,25 +105,11 @@ pub struct PutAcl {
     /// Its access control list from now on, in the bounds of [`Attachments`](crate::records::Attachments).
     pub acl: Option<Bytes>,
 }
+wire! { PutAcl { target, version, acl } }
 
 impl Payload for PutAcl {
     const NUMBER: u8 = 75;
     const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.target.write(w);
-        w.option(self.version.as_ref(), write_version_id).option(self.acl.as_ref(), |w, acl| {
-            w.bytes(acl);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PutAcl {
-            target: Target::read(r)?,
-            version: r.option(read_version_id)?,
-            acl: r.option(Reader::bytes)?,
-        })
-    }
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         attachments::put_acl(context, self)

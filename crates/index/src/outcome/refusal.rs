@@ -1,287 +1,232 @@
 //! Why commands are refused, and how outcomes store that.
 
-use super::read_bucket_and_group;
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Wire, encoding, wire};
 use crate::feed::PositionError;
 use esker_types::{BucketId, GroupId, NodeId};
 
-/// Why a command changed nothing that its sender asked for. Data that it named is settled all the same.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+/// Declares each refusal with its stored number, which is never given out again, its fields and its text.
+macro_rules! refusals {
+    ($(
+        $(#[$doc:meta])*
+        $number:literal => $name:ident
+            $({ $($(#[$field_doc:meta])* $field:ident: $type:ty $(as $by:ty)?,)+ })?: $text:tt,
+    )+) => {
+        /// Why a command changed nothing that its sender asked for. Data that it named is settled all the same.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+        pub enum Refusal {
+            $($(#[$doc])* #[error($text)] $name $({ $($(#[$field_doc])* $field: $type,)+ })?,)+
+        }
+        wire! { base enum Refusal { $($number => $name $({ $($field $(as $by)?),+ })?),+ } }
+
+        const _: () = { $(assert!($number >= super::FIRST_REFUSAL && $number != UNNAMED_SOURCE_CONDITION);)+ };
+    };
+}
+
+refusals! {
     /// It came after its deadline.
-    #[error("the command came after its deadline")]
-    Expired,
+    100 => Expired: "the command came after its deadline",
     /// Its deadline is further ahead than a command's may be: whoever made it has a clock that is ahead.
-    #[error("the command's deadline is too far ahead")]
-    DeadlineTooLate,
+    124 => DeadlineTooLate: "the command's deadline is too far ahead",
     /// No such incarnation, or it is sealed.
-    #[error("the bucket does not exist")]
-    NoSuchBucket,
+    101 => NoSuchBucket: "the bucket does not exist",
     /// The account owns a bucket of this name; its incarnation may still be opening.
-    #[error("the account owns this bucket already")]
-    BucketAlreadyOwnedByYou {
+    102 => BucketAlreadyOwnedByYou {
         /// The incarnation.
         bucket: BucketId,
         /// Its group.
         group: GroupId,
-    },
+    }: "the account owns this bucket already",
     /// Another account owns a bucket of this name.
-    #[error("the bucket name is taken")]
-    BucketAlreadyExists,
+    103 => BucketAlreadyExists: "the bucket name is taken",
     /// The bucket holds versions or markers.
-    #[error("the bucket is not empty")]
-    BucketNotEmpty,
+    104 => BucketNotEmpty: "the bucket is not empty",
     /// The key has no current object.
-    #[error("the key does not exist")]
-    NoSuchKey,
+    105 => NoSuchKey: "the key does not exist",
     /// The named version does not exist.
-    #[error("the version does not exist")]
-    NoSuchVersion,
+    106 => NoSuchVersion: "the version does not exist",
     /// The named source version is a delete marker.
-    #[error("the source is a delete marker")]
-    SourceIsDeleteMarker,
+    107 => SourceIsDeleteMarker: "the source is a delete marker",
     /// Its retention or a legal hold keeps the version as it is.
-    #[error("the version is locked")]
-    VersionLocked,
+    129 => VersionLocked: "the version is locked",
     /// The bucket has no Object Lock.
-    #[error("the bucket has no Object Lock")]
-    NoObjectLock,
+    130 => NoObjectLock: "the bucket has no Object Lock",
     /// Object Lock needs a bucket that keeps versions, and goes on needing it.
-    #[error("Object Lock needs versioning")]
-    InvalidBucketState,
+    131 => InvalidBucketState: "Object Lock needs versioning",
     /// The bucket is being imported, and takes only the import's changes (import 2).
-    #[error("the bucket is being imported")]
-    BucketFilling,
+    220 => BucketFilling: "the bucket is being imported",
     /// The command is an import's, and the bucket is open.
-    #[error("the bucket is not being imported")]
-    BucketNotFilling,
+    221 => BucketNotFilling: "the bucket is not being imported",
     /// An import can't finish while it has unfinished uploads.
-    #[error("the bucket has unfinished uploads")]
-    UploadsInProgress,
+    222 => UploadsInProgress: "the bucket has unfinished uploads",
     /// Another version of the key has the date of an imported one.
-    #[error("another version of the key has this date")]
-    DateTaken,
+    223 => DateTaken: "another version of the key has this date",
     /// The date of an imported version is 0, or after the group's time.
-    #[error("the date is not between 1970 and now")]
-    DateOutOfRange,
+    224 => DateOutOfRange: "the date is not between 1970 and now",
     /// MFA delete is on, and no code was given.
-    #[error("it takes a code of an MFA device")]
-    NeedsMfaCode,
+    132 => NeedsMfaCode: "it takes a code of an MFA device",
     /// A bucket has either MFA delete or lifecycle rules, which remove versions without a code.
-    #[error("a bucket can't have both MFA delete and lifecycle rules")]
-    MfaDeleteOrLifecycle,
+    133 => MfaDeleteOrLifecycle: "a bucket can't have both MFA delete and lifecycle rules",
     /// The bucket's configuration was changed after the command was decided.
-    #[error("the bucket's configuration was changed meanwhile")]
-    SettingsMoved,
+    134 => SettingsMoved: "the bucket's configuration was changed meanwhile",
     /// The version is a delete marker, which keeps nothing that the command could change.
-    #[error("the version is a delete marker")]
-    IsDeleteMarker,
+    128 => IsDeleteMarker: "the version is a delete marker",
     /// A condition does not hold.
-    #[error("a condition does not hold")]
-    PreconditionFailed,
+    108 => PreconditionFailed: "a condition does not hold",
     /// A condition on the copy source does not hold.
-    #[error("a condition on the source does not hold")]
-    SourcePreconditionFailed {
+    125 => SourcePreconditionFailed {
         /// Which one; groups of level 1 do not tell.
-        condition: Option<SourceCondition>,
-    },
+        condition: Option<SourceCondition> as Present,
+    }: "a condition on the source does not hold",
     /// The source's data is not encrypted as it was when the copy was decided.
-    #[error("the source is encrypted in another way")]
-    SourceEncryption,
+    160 => SourceEncryption: "the source is encrypted in another way",
     /// The loss of the source's data was accepted, so a copy can't share it.
-    #[error("the source's data is lost")]
-    SourceDataLost,
+    200 => SourceDataLost: "the source's data is lost",
     /// The upload does not exist, was completed or aborted, or is of another key.
-    #[error("the upload does not exist")]
-    NoSuchUpload,
+    110 => NoSuchUpload: "the upload does not exist",
     /// A named part does not exist or differs.
-    #[error("part {number} does not exist or differs")]
-    InvalidPart {
+    111 => InvalidPart {
         /// Its number.
         number: u16,
-    },
+    }: "part {number} does not exist or differs",
     /// A part that is not the last is too small.
-    #[error("part {number} of {size} bytes is too small")]
-    EntityTooSmall {
+    112 => EntityTooSmall {
         /// Its number.
         number: u16,
         /// Its length in bytes.
         size: u64,
-    },
+    }: "part {number} of {size} bytes is too small",
     /// The parts are not in ascending order.
-    #[error("the parts are not in ascending order")]
-    InvalidPartOrder,
+    113 => InvalidPartOrder: "the parts are not in ascending order",
     /// The object would be larger than an object may be.
-    #[error("the object is too large")]
-    EntityTooLarge,
+    114 => EntityTooLarge: "the object is too large",
     /// The object's size is not the one that the client stated.
-    #[error("the object's size is {actual} bytes")]
-    SizeMismatch {
+    115 => SizeMismatch {
         /// The size in bytes.
         actual: u64,
-    },
+    }: "the object's size is {actual} bytes",
     /// The data that the command names was settled by an earlier command.
-    #[error("the data was settled before")]
-    DataSettled,
+    116 => DataSettled: "the data was settled before",
     /// A command may still be under way that names this data.
-    #[error("it is too early to forget this data")]
-    TooEarly,
+    118 => TooEarly: "it is too early to forget this data",
     /// The blob's data is neither held nor staged.
-    #[error("the data is not held")]
-    DataNotHeld,
+    240 => DataNotHeld: "the data is not held",
     /// The blob's stripe row, or the number of staged stripes, is not what the command expects.
-    #[error("the stripes have changed")]
-    StripesMoved,
+    241 => StripesMoved: "the stripes have changed",
     /// The data to reclaim has a stripe, which `DropStripes` must drop first.
-    #[error("the data still has stripes")]
-    HasStripes,
+    242 => HasStripes: "the data still has stripes",
     /// The command is not one that this state machine can apply.
-    #[error("the command is malformed")]
-    Malformed,
+    117 => Malformed: "the command is malformed",
     /// The node was declared lost or removed, which is final.
-    #[error("the node is gone for good")]
-    NodeGone,
+    119 => NodeGone: "the node is gone for good",
     /// The cluster does not know the node.
-    #[error("the cluster does not know the node")]
-    NoSuchNode,
+    120 => NoSuchNode: "the cluster does not know the node",
     /// A placement group names the node, or a stripe does and it is not lost.
-    #[error("the node has data that is to be moved first")]
-    NodeInUse,
+    121 => NodeInUse: "the node has data that is to be moved first",
     /// A placement or a new shard names a node that takes no data: unknown, gone, or without the storage role.
-    #[error("node {node} takes no data")]
-    UnfitNode {
+    122 => UnfitNode {
         /// The node.
         node: NodeId,
-    },
+    }: "node {node} takes no data",
     /// The cluster has as many nodes as it can have.
-    #[error("the cluster has too many nodes")]
-    TooManyNodes,
+    123 => TooManyNodes: "the cluster has too many nodes",
     /// It would remove a version for good, which its sender may not.
-    #[error("it would remove a version for good")]
-    RemovesVersion,
+    127 => RemovesVersion: "it would remove a version for good",
     /// The bucket's account would hold more bytes than its quota.
-    #[error("the account's quota is exceeded")]
-    AccountQuotaExceeded,
+    180 => AccountQuotaExceeded: "the account's quota is exceeded",
     /// The account to remove has a bucket or an unfinished batch job.
-    #[error("the account is not empty")]
-    AccountNotEmpty,
+    230 => AccountNotEmpty: "the account is not empty",
     /// The account was removed after the command was decided.
-    #[error("the account was removed")]
-    AccountRemoved,
+    231 => AccountRemoved: "the account was removed",
     /// The batch job does not exist.
-    #[error("the batch job does not exist")]
-    NoSuchBatchJob,
+    181 => NoSuchBatchJob: "the batch job does not exist",
     /// A batch job has this id and another definition.
-    #[error("another batch job has this id")]
-    BatchTokenReused,
+    182 => BatchTokenReused: "another batch job has this id",
     /// The batch job's status, or another gateway's lease, does not allow it.
-    #[error("the batch job's status does not allow it")]
-    WrongBatchStatus,
+    183 => WrongBatchStatus: "the batch job's status does not allow it",
     /// The task has already succeeded or failed.
-    #[error("the task is settled")]
-    BatchTaskSettled,
+    184 => BatchTaskSettled: "the task is settled",
     /// The bucket would hold more bytes than its quota.
-    #[error("the bucket's quota is exceeded")]
-    QuotaExceeded,
+    135 => QuotaExceeded: "the bucket's quota is exceeded",
     /// The job is not in the state or at the revision that the command expects.
-    #[error("the job has changed")]
-    JobChanged,
+    210 => JobChanged: "the job has changed",
     /// The bucket never had the position.
-    #[error("the position is not in the bucket's history")]
-    HistoryDiverged,
+    250 => HistoryDiverged: "the position is not in the bucket's history",
     /// The reader has expired, or changes after the position are gone.
-    #[error("the changes have expired")]
-    ChangesExpired,
+    251 => ChangesExpired: "the changes have expired",
     /// The bucket has no reader with this name.
-    #[error("the reader does not exist")]
-    NoSuchReader,
+    252 => NoSuchReader: "the reader does not exist",
     /// Another principal added the reader.
-    #[error("the reader belongs to somebody else")]
-    ForeignReader,
+    253 => ForeignReader: "the reader belongs to somebody else",
     /// The bucket has as many readers as it can have.
-    #[error("the bucket has too many readers")]
-    TooManyReaders,
+    254 => TooManyReaders: "the bucket has too many readers",
     /// There is no target of that kind with this id.
-    #[error("the target does not exist")]
-    NoSuchTarget,
+    243 => NoSuchTarget: "the target does not exist",
     /// The target's id is taken.
-    #[error("the target exists already")]
-    TargetExists,
+    244 => TargetExists: "the target exists already",
     /// There would be more targets or deliveries than the limits allow.
-    #[error("there are too many targets")]
-    TooManyTargets,
+    245 => TooManyTargets: "there are too many targets",
     /// A bucket with replication rules must have versioning enabled (changes 28).
-    #[error("replication needs versioning")]
-    ReplicationNeedsVersioning,
+    249 => ReplicationNeedsVersioning: "replication needs versioning",
     /// The queue has no room for these messages.
-    #[error("the queue is full")]
-    QueueFull,
+    246 => QueueFull: "the queue is full",
     /// A delivery's backlog already spans as many sets of rules as it can.
-    #[error("the rules have changed too often during a backlog")]
-    TooManyRuleChanges,
+    247 => TooManyRuleChanges: "the rules have changed too often during a backlog",
     /// Too many messages of purged and deleted queues are still waiting to be swept.
-    #[error("earlier purges are still in progress")]
-    PurgesInProgress,
+    248 => PurgesInProgress: "earlier purges are still in progress",
     /// The bucket has no snapshot with this name.
-    #[error("the snapshot does not exist")]
-    NoSuchSnapshot,
+    190 => NoSuchSnapshot: "the snapshot does not exist",
     /// The bucket has a snapshot with this name.
-    #[error("the snapshot exists already")]
-    SnapshotExists,
+    191 => SnapshotExists: "the snapshot exists already",
     /// A snapshot's lock forbids it.
-    #[error("the snapshot is locked")]
-    SnapshotLocked,
+    192 => SnapshotLocked: "the snapshot is locked",
     /// An unfinished undo job returns to the snapshot.
-    #[error("the snapshot is in use")]
-    SnapshotInUse,
+    193 => SnapshotInUse: "the snapshot is in use",
     /// The bucket has as many snapshots or schedules as it can have.
-    #[error("the bucket has too many snapshots or schedules")]
-    TooManySnapshots,
+    194 => TooManySnapshots: "the bucket has too many snapshots or schedules",
     /// A version that was current at the moment may be gone.
-    #[error("the moment is no longer whole")]
-    MomentNotWhole,
+    195 => MomentNotWhole: "the moment is no longer whole",
     /// The bucket has snapshots, or a fork is filling from it.
-    #[error("the bucket has snapshots")]
-    BucketHasSnapshots,
+    196 => BucketHasSnapshots: "the bucket has snapshots",
     /// The bucket is a mirror, and takes only its source's changes (changes 15).
-    #[error("the bucket is a mirror")]
-    BucketIsMirror,
+    170 => BucketIsMirror: "the bucket is a mirror",
     /// The command is about a mirror, and the bucket is none.
-    #[error("the bucket is not a mirror")]
-    NotAMirror,
+    171 => NotAMirror: "the bucket is not a mirror",
     /// The bucket is a mirror that has yet to open.
-    #[error("the mirror is filling")]
-    MirrorFilling,
+    172 => MirrorFilling: "the mirror is filling",
     /// The group has as many mirrors as it may.
-    #[error("there are too many mirrors")]
-    TooManyMirrors,
+    173 => TooManyMirrors: "there are too many mirrors",
     /// A mirror has yet to fetch the kept version.
-    #[error("a mirror needs the version")]
-    KeptForMirror,
+    174 => KeptForMirror: "a mirror needs the version",
     /// The bucket was a mirror, and still keeps versions that were removed (changes 22).
-    #[error("the bucket keeps removed versions")]
-    BucketKeepsRemoved,
+    175 => BucketKeepsRemoved: "the bucket keeps removed versions",
     /// The bucket has no schedule with this name.
-    #[error("the schedule does not exist")]
-    NoSuchSchedule,
+    197 => NoSuchSchedule: "the schedule does not exist",
     /// The schedule exists or has left snapshots, and the sender may not drop snapshots.
-    #[error("the schedule exists already")]
-    ScheduleExists,
+    198 => ScheduleExists: "the schedule exists already",
     /// The bucket is a fork that expires, so nothing in it can be protected.
-    #[error("the fork expires")]
-    ForkExpires,
+    199 => ForkExpires: "the fork expires",
     /// As many forks are filling from the bucket as it allows.
-    #[error("too many forks are filling from the bucket")]
-    TooManyForks,
+    189 => TooManyForks: "too many forks are filling from the bucket",
     /// A version is not what it was when somebody decided by it that the command is allowed.
-    #[error("a version has changed since the command was allowed")]
-    VersionMoved,
+    136 => VersionMoved: "a version has changed since the command was allowed",
     /// Identities changed after the version that the command was decided on.
-    #[error("the identities are at version {version} already")]
-    IdentitiesMoved {
+    126 => IdentitiesMoved {
         /// The version that they have.
         version: u64,
-    },
+    }: "the identities are at version {version} already",
+}
+
+/// The number of `SourcePreconditionFailed` without a condition, as level 1 stores it.
+const UNNAMED_SOURCE_CONDITION: u8 = 109;
+
+wire! {
+    Refusal: |refusal, w| match refusal {
+        Refusal::SourcePreconditionFailed { condition: None } => _ = w.u8(UNNAMED_SOURCE_CONDITION),
+        _ => refusal.write_base(w),
+    }, |r| match r.peek()? {
+        UNNAMED_SOURCE_CONDITION => r.u8().map(|_| Refusal::SourcePreconditionFailed { condition: None }),
+        _ => Refusal::read_base(r),
+    };
 }
 
 impl From<PositionError> for Refusal {
@@ -305,198 +250,11 @@ pub enum SourceCondition {
     /// `x-amz-copy-source-if-unmodified-since`.
     IfUnmodifiedSince,
 }
+wire! { enum SourceCondition { 0 => IfMatch, 1 => IfNoneMatch, 2 => IfModifiedSince, 3 => IfUnmodifiedSince } }
 
-pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
-    match *refusal {
-        Refusal::Expired => w.u8(100),
-        Refusal::NoSuchBucket => w.u8(101),
-        Refusal::BucketAlreadyOwnedByYou { bucket, group } => w.u8(102).u64(bucket.0).u16(group.0),
-        Refusal::BucketAlreadyExists => w.u8(103),
-        Refusal::BucketNotEmpty => w.u8(104),
-        Refusal::NoSuchKey => w.u8(105),
-        Refusal::NoSuchVersion => w.u8(106),
-        Refusal::SourceIsDeleteMarker => w.u8(107),
-        Refusal::PreconditionFailed => w.u8(108),
-        Refusal::SourcePreconditionFailed { condition: None } => w.u8(109),
-        Refusal::SourcePreconditionFailed { condition: Some(condition) } => w.u8(125).u8(match condition {
-            SourceCondition::IfMatch => 0,
-            SourceCondition::IfNoneMatch => 1,
-            SourceCondition::IfModifiedSince => 2,
-            SourceCondition::IfUnmodifiedSince => 3,
-        }),
-        Refusal::NoSuchUpload => w.u8(110),
-        Refusal::InvalidPart { number } => w.u8(111).u16(number),
-        Refusal::EntityTooSmall { number, size } => w.u8(112).u16(number).u64(size),
-        Refusal::InvalidPartOrder => w.u8(113),
-        Refusal::EntityTooLarge => w.u8(114),
-        Refusal::SizeMismatch { actual } => w.u8(115).u64(actual),
-        Refusal::DataSettled => w.u8(116),
-        Refusal::Malformed => w.u8(117),
-        Refusal::TooEarly => w.u8(118),
-        Refusal::NodeGone => w.u8(119),
-        Refusal::NoSuchNode => w.u8(120),
-        Refusal::NodeInUse => w.u8(121),
-        Refusal::UnfitNode { node } => w.u8(122).u64(node.0),
-        Refusal::TooManyNodes => w.u8(123),
-        Refusal::DeadlineTooLate => w.u8(124),
-        Refusal::IdentitiesMoved { version } => w.u8(126).u64(version),
-        Refusal::RemovesVersion => w.u8(127),
-        Refusal::IsDeleteMarker => w.u8(128),
-        Refusal::VersionLocked => w.u8(129),
-        Refusal::NoObjectLock => w.u8(130),
-        Refusal::InvalidBucketState => w.u8(131),
-        Refusal::NeedsMfaCode => w.u8(132),
-        Refusal::MfaDeleteOrLifecycle => w.u8(133),
-        Refusal::SettingsMoved => w.u8(134),
-        Refusal::QuotaExceeded => w.u8(135),
-        Refusal::VersionMoved => w.u8(136),
-        Refusal::SourceEncryption => w.u8(160),
-        Refusal::AccountQuotaExceeded => w.u8(180),
-        Refusal::NoSuchBatchJob => w.u8(181),
-        Refusal::BatchTokenReused => w.u8(182),
-        Refusal::WrongBatchStatus => w.u8(183),
-        Refusal::BatchTaskSettled => w.u8(184),
-        Refusal::NoSuchSnapshot => w.u8(190),
-        Refusal::SnapshotExists => w.u8(191),
-        Refusal::SnapshotLocked => w.u8(192),
-        Refusal::SnapshotInUse => w.u8(193),
-        Refusal::TooManySnapshots => w.u8(194),
-        Refusal::MomentNotWhole => w.u8(195),
-        Refusal::BucketHasSnapshots => w.u8(196),
-        Refusal::BucketIsMirror => w.u8(170),
-        Refusal::NotAMirror => w.u8(171),
-        Refusal::MirrorFilling => w.u8(172),
-        Refusal::TooManyMirrors => w.u8(173),
-        Refusal::KeptForMirror => w.u8(174),
-        Refusal::BucketKeepsRemoved => w.u8(175),
-        Refusal::NoSuchSchedule => w.u8(197),
-        Refusal::ScheduleExists => w.u8(198),
-        Refusal::ForkExpires => w.u8(199),
-        Refusal::TooManyForks => w.u8(189),
-        Refusal::SourceDataLost => w.u8(200),
-        Refusal::JobChanged => w.u8(210),
-        Refusal::BucketFilling => w.u8(220),
-        Refusal::BucketNotFilling => w.u8(221),
-        Refusal::UploadsInProgress => w.u8(222),
-        Refusal::DateTaken => w.u8(223),
-        Refusal::DateOutOfRange => w.u8(224),
-        Refusal::AccountNotEmpty => w.u8(230),
-        Refusal::AccountRemoved => w.u8(231),
-        Refusal::DataNotHeld => w.u8(240),
-        Refusal::StripesMoved => w.u8(241),
-        Refusal::HasStripes => w.u8(242),
-        Refusal::NoSuchTarget => w.u8(243),
-        Refusal::TargetExists => w.u8(244),
-        Refusal::TooManyTargets => w.u8(245),
-        Refusal::QueueFull => w.u8(246),
-        Refusal::TooManyRuleChanges => w.u8(247),
-        Refusal::PurgesInProgress => w.u8(248),
-        Refusal::ReplicationNeedsVersioning => w.u8(249),
-        Refusal::HistoryDiverged => w.u8(250),
-        Refusal::ChangesExpired => w.u8(251),
-        Refusal::NoSuchReader => w.u8(252),
-        Refusal::ForeignReader => w.u8(253),
-        Refusal::TooManyReaders => w.u8(254),
-    };
-}
-
-pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malformed> {
-    Ok(match number {
-        100 => Refusal::Expired,
-        101 => Refusal::NoSuchBucket,
-        102 => {
-            let (bucket, group) = read_bucket_and_group(r)?;
-            Refusal::BucketAlreadyOwnedByYou { bucket, group }
-        }
-        103 => Refusal::BucketAlreadyExists,
-        104 => Refusal::BucketNotEmpty,
-        105 => Refusal::NoSuchKey,
-        106 => Refusal::NoSuchVersion,
-        107 => Refusal::SourceIsDeleteMarker,
-        108 => Refusal::PreconditionFailed,
-        109 => Refusal::SourcePreconditionFailed { condition: None },
-        110 => Refusal::NoSuchUpload,
-        111 => Refusal::InvalidPart { number: r.u16()? },
-        112 => Refusal::EntityTooSmall { number: r.u16()?, size: r.u64()? },
-        113 => Refusal::InvalidPartOrder,
-        114 => Refusal::EntityTooLarge,
-        115 => Refusal::SizeMismatch { actual: r.u64()? },
-        116 => Refusal::DataSettled,
-        117 => Refusal::Malformed,
-        118 => Refusal::TooEarly,
-        119 => Refusal::NodeGone,
-        120 => Refusal::NoSuchNode,
-        121 => Refusal::NodeInUse,
-        122 => Refusal::UnfitNode { node: NodeId(r.u64()?) },
-        123 => Refusal::TooManyNodes,
-        124 => Refusal::DeadlineTooLate,
-        125 => Refusal::SourcePreconditionFailed {
-            condition: Some(match r.u8()? {
-                0 => SourceCondition::IfMatch,
-                1 => SourceCondition::IfNoneMatch,
-                2 => SourceCondition::IfModifiedSince,
-                3 => SourceCondition::IfUnmodifiedSince,
-                _ => return Err(r.malformed()),
-            }),
-        },
-        126 => Refusal::IdentitiesMoved { version: r.u64()? },
-        127 => Refusal::RemovesVersion,
-        128 => Refusal::IsDeleteMarker,
-        129 => Refusal::VersionLocked,
-        130 => Refusal::NoObjectLock,
-        131 => Refusal::InvalidBucketState,
-        132 => Refusal::NeedsMfaCode,
-        133 => Refusal::MfaDeleteOrLifecycle,
-        134 => Refusal::SettingsMoved,
-        135 => Refusal::QuotaExceeded,
-        136 => Refusal::VersionMoved,
-        160 => Refusal::SourceEncryption,
-        180 => Refusal::AccountQuotaExceeded,
-        181 => Refusal::NoSuchBatchJob,
-        182 => Refusal::BatchTokenReused,
-        183 => Refusal::WrongBatchStatus,
-        184 => Refusal::BatchTaskSettled,
-        190 => Refusal::NoSuchSnapshot,
-        191 => Refusal::SnapshotExists,
-        192 => Refusal::SnapshotLocked,
-        193 => Refusal::SnapshotInUse,
-        194 => Refusal::TooManySnapshots,
-        195 => Refusal::MomentNotWhole,
-        196 => Refusal::BucketHasSnapshots,
-        170 => Refusal::BucketIsMirror,
-        171 => Refusal::NotAMirror,
-        172 => Refusal::MirrorFilling,
-        173 => Refusal::TooManyMirrors,
-        174 => Refusal::KeptForMirror,
-        175 => Refusal::BucketKeepsRemoved,
-        197 => Refusal::NoSuchSchedule,
-        198 => Refusal::ScheduleExists,
-        199 => Refusal::ForkExpires,
-        189 => Refusal::TooManyForks,
-        200 => Refusal::SourceDataLost,
-        210 => Refusal::JobChanged,
-        220 => Refusal::BucketFilling,
-        221 => Refusal::BucketNotFilling,
-        222 => Refusal::UploadsInProgress,
-        223 => Refusal::DateTaken,
-        224 => Refusal::DateOutOfRange,
-        230 => Refusal::AccountNotEmpty,
-        231 => Refusal::AccountRemoved,
-        240 => Refusal::DataNotHeld,
-        241 => Refusal::StripesMoved,
-        242 => Refusal::HasStripes,
-        243 => Refusal::NoSuchTarget,
-        244 => Refusal::TargetExists,
-        245 => Refusal::TooManyTargets,
-        246 => Refusal::QueueFull,
-        247 => Refusal::TooManyRuleChanges,
-        248 => Refusal::PurgesInProgress,
-        249 => Refusal::ReplicationNeedsVersioning,
-        250 => Refusal::HistoryDiverged,
-        251 => Refusal::ChangesExpired,
-        252 => Refusal::NoSuchReader,
-        253 => Refusal::ForeignReader,
-        254 => Refusal::TooManyReaders,
-        _ => return Err(r.malformed()),
-    })
+encoding! {
+    /// A condition whose presence follows from the refusal's number.
+    Present for Option<SourceCondition>:
+        |condition, w| condition.iter().for_each(|condition| condition.write_to(w)),
+        |r| r.get().map(Some)
 }

@@ -2,7 +2,7 @@
 
 use super::QuerySpec;
 use super::spec::BATCH;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys;
 use crate::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchStatus};
 use crate::rows::{ReadRows, RowsError};
@@ -10,9 +10,6 @@ use crate::store::jobs::batch_failures;
 use crate::store::load;
 use crate::store::scan::{collect, decode};
 use esker_types::{FormatLevel, Timestamp};
-
-wire_records! { inline: BatchId, BatchJob, BatchDefinition, BatchFailure }
-wire! { BatchStatus: |status, w| w.u8(*status as u8), |r| BatchStatus::read(r); }
 
 /// One job.
 #[derive(Clone, Debug, PartialEq, Eq)]

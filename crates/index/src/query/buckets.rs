@@ -1,20 +1,14 @@
 //! The directory of bucket names, and the state and settings of buckets.
 
-use super::wire::{wire, wire_records};
-use super::{QuerySpec, Wire};
-use crate::codec::{Malformed, Reader, Writer};
+use super::QuerySpec;
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
-use crate::records::{
-    BucketPhase, BucketRecord, DirectoryEntry, DirectoryState, SettingKind, SettingRecord, read_bucket_lock,
-    read_mfa_delete, write_bucket_lock, write_mfa_delete,
-};
+use crate::records::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState, SettingKind, SettingRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{bucket_of, collect, decode};
 use crate::store::{load, open_bucket};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketLock, BucketName, FormatLevel, MfaDelete, Sequence, VersioningState};
-
-wire_records! { versioned: DirectoryEntry }
 
 /// What a bucket's name stands for (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,8 +110,7 @@ impl QuerySpec for GetBucket {
         match answer {
             Some(summary) if summary.lock.is_some() || summary.mfa_delete.is_some() => {
                 summary.write_to(w.u8(GUARDED_BUCKET));
-                write_bucket_lock(w, summary.lock);
-                w.option(summary.mfa_delete, write_mfa_delete);
+                w.put(&summary.lock).put(&summary.mfa_delete);
             }
             _ => answer.write_to(w.u8(Self::NUMBER)),
         }
@@ -128,7 +121,7 @@ impl QuerySpec for GetBucket {
             Self::NUMBER => Wire::read_from(r),
             GUARDED_BUCKET => {
                 let summary = BucketSummary::read_from(r)?;
-                let (lock, mfa_delete) = (read_bucket_lock(r)?, r.option(read_mfa_delete)?);
+                let (lock, mfa_delete) = (r.get()?, r.get()?);
                 Ok(Some(BucketSummary { lock, mfa_delete, ..summary }))
             }
             _ => Err(r.malformed()),
@@ -250,19 +243,4 @@ pub enum Unfinished {
     },
 }
 
-impl Wire for Unfinished {
-    fn write_to(&self, w: &mut Writer) {
-        match self {
-            Unfinished::Creating { name, entry } => entry.write_to(w.u8(0).text(name.as_str())),
-            Unfinished::Sealed { name, bucket } => bucket.write_to(w.u8(1).text(name.as_str())),
-        }
-    }
-
-    fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
-        match r.u8()? {
-            0 => Wire::read_from(r).map(|(name, entry)| Unfinished::Creating { name, entry }),
-            1 => Wire::read_from(r).map(|(name, bucket)| Unfinished::Sealed { name, bucket }),
-            _ => Err(r.malformed()),
-        }
-    }
-}
+wire! { enum Unfinished { 0 => Creating { name, entry }, 1 => Sealed { name, bucket } } }

@@ -1,8 +1,8 @@
 //! The state of a group's time.
 
 use super::QuerySpec;
-use super::wire::wire;
-use crate::clock::{ClockHistory, GroupClock};
+use crate::clock::GroupClock;
+use crate::codec::wire;
 use crate::rows::{ReadRows, RowsError};
 use crate::store::group_clock;
 use esker_types::FormatLevel;
@@ -12,7 +12,6 @@ use esker_types::FormatLevel;
 pub struct GetGroupClock;
 wire! { GetGroupClock {} }
 wire! { GroupClock { time, history } }
-wire! { ClockHistory: |history, w| history.write(w), |r| ClockHistory::read(r); }
 
 impl QuerySpec for GetGroupClock {
     const NUMBER: u8 = 206;

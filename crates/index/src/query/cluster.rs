@@ -1,20 +1,14 @@
 //! The topology, repair work and counters.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys;
-use crate::records::{
-    GroupRecord, MovesRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord, read_settings,
-    write_settings,
-};
+use crate::records::{GroupRecord, MovesRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{envelope_counts, load, records_under};
 use esker_types::{ClusterSettings, DataId, FormatLevel, NodeId, PlacementGroup, Timestamp};
 use std::collections::BTreeSet;
-
-wire_records! { versioned: NodeRecord, PlacementState }
-wire! { ClusterSettings: |settings, w| write_settings(w, *settings), |r| read_settings(r); }
 
 /// The nodes and where blobs belong (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! ListObjects and ListObjectsV2: keys whose newest version is an object, by the live-key index.
 
 use super::grouped::group_of;
-use super::wire::wire;
 use super::{KeyFilter, QuerySpec, VersionEntry};
+use crate::codec::wire;
 use crate::keys;
 use crate::live::Step;
 use crate::rows::{ReadRows, RowsError};

@@ -1,7 +1,7 @@
 //! Queries about deliveries (changes 10). They include those of deleted buckets.
 
-use super::wire::{wire, wire_records};
 use super::{ChangePage, QuerySpec};
+use crate::codec::wire;
 use crate::delivery;
 use crate::keys::{self, RowKind};
 use crate::records::{DeliveryRecord, DeliveryRules, DeliveryState, Position, ReplicationProgress};
@@ -9,9 +9,6 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, records_under};
 use esker_types::{BucketId, BucketName, FormatLevel, Timestamp};
 use std::collections::BTreeSet;
-
-wire_records! { versioned: DeliveryRecord, DeliveryRules }
-wire! { ReplicationProgress: |progress, w| progress.write(w), |r| ReplicationProgress::read(r); }
 
 /// A delivery with a page of changes. One view has both, so the rules are those of these changes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,23 +1,15 @@
 //! Stripes, staged data, and the state of erasure coding.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys::{self, RowKind};
 use crate::records::{
-    DataRecord, ErasureRecord, ReportRecord, ReportSource, StripeRecord, Tally, TopologyRecord, read_code,
-    write_code,
+    DataRecord, ErasureRecord, ReportRecord, ReportSource, StripeRecord, Tally, TopologyRecord,
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{erasure, load, records_under};
 use esker_types::{BlobId, Code, DataId, FormatLevel, NodeId, Timestamp};
-
-wire_records! { versioned: StripeRecord, ErasureRecord, ReportRecord }
-wire_records! { inline: Tally }
-wire! {
-    Code: |code, w| write_code(w, *code), |r| read_code(r);
-    ReportSource: |source, w| source.write(w), |r| ReportSource::read(r);
-}
 
 /// The stripe rows of some blobs.
 #[derive(Clone, Debug, PartialEq, Eq)]

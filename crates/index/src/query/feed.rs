@@ -1,8 +1,7 @@
 //! Queries about change feeds (changes 3, 4). An answer about one bucket is none if that does not exist or is sealed.
 
-use super::wire::{wire, wire_records};
-use super::{Query, QuerySpec, ReadDelivery, ReadForMirror, Wire};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{Query, QuerySpec, ReadDelivery, ReadForMirror};
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::feed::{self, Feed, PositionError};
 use crate::keys::{self, RowKind};
 use crate::records::{BucketRecord, ChangeRecord, Position, ReaderRecord, ReaderState};
@@ -10,9 +9,6 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::open_bucket;
 use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
 use std::ops::ControlFlow;
-
-wire_records! { versioned: ChangeRecord, ReaderRecord }
-wire! { Position: |position, w| position.write(w), |r| Position::read(r); }
 
 /// A page of changes.
 #[derive(Clone, Debug, PartialEq, Eq)]

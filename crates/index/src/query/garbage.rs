@@ -1,7 +1,7 @@
 //! Data that is no longer used.
 
 use super::QuerySpec;
-use super::wire::wire;
+use crate::codec::wire;
 use crate::command::CommandBody;
 use crate::keys;
 use crate::records::{DataRecord, GroupRecord};

@@ -2,8 +2,7 @@
 //!
 //! A group is jumped over by seeking behind it, so a page costs what it holds, however many keys a group hides.
 
-use super::Wire;
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Wire, Writer};
 use crate::keys::{prefix_end, split_object_key};
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;

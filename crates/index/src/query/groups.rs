@@ -1,7 +1,7 @@
 //! The further Raft groups, and what crosses them.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys::{self, RowKind};
 use crate::records::{
     AccountUsage, Assignment, BatchId, BatchWindow, BucketPhase, BucketRecord, BytesElsewhere, GroupCount,
@@ -11,9 +11,6 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{group_entries, load, records_under};
 use esker_types::{BucketName, FormatLevel, GroupId};
-
-wire_records! { versioned: GroupEntry, GroupCount, Assignment, BatchWindow }
-wire! { GroupId: |id, w| w.u16(id.0), |r| r.u16().map(GroupId); }
 
 /// The further groups (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Identities, and what changed of them.
 
 use super::QuerySpec;
-use super::wire::wire;
+use crate::codec::wire;
 use crate::keys;
 use crate::records::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
 use crate::rows::{ReadRows, RowsError};

@@ -1,7 +1,7 @@
 //! Queries that imported buckets need. An answer is none if the bucket does not exist or is sealed.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys;
 use crate::past;
 use crate::records::OriginRecord;
@@ -9,8 +9,6 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, locate, number, open_bucket};
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId};
 use std::ops::ControlFlow;
-
-wire_records! { versioned: OriginRecord }
 
 /// What a bucket was imported from, whether it is still filling, and its boundary. A view as of a sequence below the boundary
 /// lacks what the source had removed for good (import 16).

@@ -1,16 +1,13 @@
 //! Queries about jobs.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys::{self, RowKind};
 use crate::records::{JobId, JobRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::jobs::all;
 use crate::store::load;
 use esker_types::FormatLevel;
-
-wire_records! { versioned: JobRecord }
-wire! { JobId: |id, w| w.u32(id.0), |r| r.u32().map(JobId); }
 
 /// The jobs of a group. Their number is bounded, so there are no pages.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Finds the buckets that have lifecycle rules, unless these are paused or the bucket is filling or a mirror.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys;
 use crate::records::{BucketPhase, LifecycleWalk, Role, SettingKind, SettingRecord};
 use crate::rows::{ReadRows, RowsError};
@@ -12,8 +12,6 @@ use esker_types::{BucketId, BucketName, FormatLevel, Sequence, VersioningState};
 
 /// An answer ends with the bucket whose rules take it past so many bytes.
 const RULES_BYTES_MAX: usize = 1 << 20;
-
-wire_records! { inline: LifecycleWalk }
 
 /// The buckets that have lifecycle rules, in order of their ids.
 #[derive(Clone, Debug, PartialEq, Eq)]

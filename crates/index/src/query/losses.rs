@@ -1,15 +1,12 @@
 //! Lost data.
 
 use super::QuerySpec;
-use super::wire::wire;
+use crate::codec::wire;
 use crate::keys;
 use crate::records::{LossState, UnreadableRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use esker_types::{BlobId, DataId, FormatLevel};
-
-wire! { LossState: |state, w| state.write(w), |r| LossState::read(r); }
-wire! { BlobId { data, chunk } }
 
 /// Whether data is known to be lost.
 #[derive(Clone, Debug, PartialEq, Eq)]

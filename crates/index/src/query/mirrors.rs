@@ -7,16 +7,14 @@ mod version;
 pub use changes::{MirrorChanges, ReadForMirror};
 pub use copy::{CopyForMirror, CopyPage};
 
-use super::wire::{wire, wire_records};
-use super::{QuerySpec, Wire};
-use crate::codec::{Malformed, Reader};
+use super::QuerySpec;
+use crate::codec::wire;
 use crate::feed::{Feed, PositionError};
 use crate::keys;
 use crate::mirrors;
 use crate::records::{
-    Amount, BucketRecord, CopiedItem, CopyCursor, CopyNext, InitialSettings, MirrorRecord, MirroredChange,
-    OriginRecord, Position, ReaderRecord, ReaderState, SettingKind, SettingRecord, SourceSettings,
-    SourceState,
+    Amount, BucketRecord, InitialSettings, MirrorRecord, OriginRecord, Position, ReaderRecord, ReaderState,
+    SettingKind, SettingRecord, SourceSettings, SourceState,
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{history, load, open_bucket};
@@ -25,20 +23,6 @@ use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
 /// A page for a mirror ends with the item that brings it to so many bytes, or to so many items.
 const PAGE_BYTES: usize = 4 << 20;
 const PAGE_ITEMS: usize = 1_000;
-
-/// The items of a page, which comes from another cluster. One may take far more memory than bytes.
-fn read_items<T: Wire>(r: &mut Reader) -> Result<Vec<T>, Malformed> {
-    if r.clone().u32()? as usize > PAGE_ITEMS { Err(r.malformed()) } else { r.list(T::read_from) }
-}
-
-wire_records! { versioned: MirrorRecord }
-wire! {
-    SourceState: |state, w| state.write(w), |r| SourceState::read(r);
-    MirroredChange: |change, w| change.write(w), |r| MirroredChange::read(r);
-    CopiedItem: |item, w| item.write(w), |r| CopiedItem::read(r);
-    CopyCursor: |cursor, w| cursor.write(w), |r| CopyCursor::read(r);
-    CopyNext: |next, w| next.write(w), |r| CopyNext::read(r);
-}
 
 /// A bucket's part in mirroring.
 #[derive(Clone, Debug, PartialEq, Eq)]

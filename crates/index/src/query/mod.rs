@@ -28,8 +28,8 @@ mod undo;
 mod uploads;
 mod usage;
 mod versions;
-mod wire;
 
+pub use crate::codec::Wire;
 pub use crate::feed::PositionError;
 pub use crate::records::{Amount, NodeRecord, PlacementState, SettingKind, Usage};
 pub use batch::*;
@@ -60,7 +60,6 @@ pub use undo::*;
 pub use uploads::*;
 pub use usage::*;
 pub use versions::*;
-pub use wire::Wire;
 
 spec::queries! {
     GetVersion, ListVersions, ListCurrent,

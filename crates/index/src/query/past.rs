@@ -7,13 +7,11 @@ mod view;
 use self::differences::Earlier;
 use self::view::{Extent, View};
 use super::spec::PAST;
-use super::wire::wire;
-use super::{KeyFilter, QuerySpec, VersionEntry, Wire};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{KeyFilter, QuerySpec, VersionEntry};
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::mirrors;
 use crate::past;
-use crate::records::undo::{read_moment, write_moment};
 use crate::records::{BucketRecord, ManifestRecord, SnapshotRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::snapshots::is_pinned;
@@ -115,25 +113,14 @@ pub enum MomentAnswer {
     NoSuchSnapshot,
 }
 
-wire! {
-    Moment: |moment, w| write_moment(w, *moment), |r| read_moment(r);
-    MomentAnswer: |answer, w| match answer {
-        MomentAnswer::Exact(sequence) => w.u8(0).u64(sequence.0),
-        MomentAnswer::NotYet => w.u8(1),
-        MomentAnswer::TooEarly(from, since) => w.u8(2).u64(from.0).time(*since),
-        MomentAnswer::NoPast => w.u8(NO_PAST),
-        MomentAnswer::Snapshot(sequence) => w.u8(8).u64(sequence.0),
-        MomentAnswer::NoSuchSnapshot => w.u8(9),
-    }, |r| match r.u8()? {
-        0 => r.u64().map(Sequence).map(MomentAnswer::Exact),
-        1 => Ok(MomentAnswer::NotYet),
-        2 => Ok(MomentAnswer::TooEarly(Sequence(r.u64()?), r.time()?)),
-        NO_PAST => Ok(MomentAnswer::NoPast),
-        8 => r.u64().map(Sequence).map(MomentAnswer::Snapshot),
-        9 => Ok(MomentAnswer::NoSuchSnapshot),
-        _ => Err(r.malformed()),
-    };
-}
+wire! { enum MomentAnswer {
+    0 => Exact(sequence),
+    1 => NotYet,
+    2 => TooEarly(from, since),
+    NO_PAST => NoPast,
+    8 => Snapshot(sequence),
+    9 => NoSuchSnapshot,
+} }
 
 /// Why a bucket can't be read as of a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -265,18 +252,12 @@ impl QuerySpec for ListPast {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listed {
     /// Objects that were current.
-    Current = 3,
+    Current,
     /// All versions and markers.
-    Versions = 4,
+    Versions,
 }
 
-wire! {
-    Listed: |listed, w| w.u8(*listed as u8), |r| match r.u8()? {
-        3 => Ok(Listed::Current),
-        4 => Ok(Listed::Versions),
-        _ => Err(r.malformed()),
-    };
-}
+wire! { enum Listed { 3 => Current, 4 => Versions } }
 
 /// Where a list of the past resumes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,15 +1,13 @@
 //! Queries about buckets that came from a backup.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys::{self, RowKind};
 use crate::records::RestoredRecord;
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, BucketName, FormatLevel};
-
-wire_records! { versioned: RestoredRecord }
 
 /// Whether a bucket was restored, and as of when.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! Snapshots, kept versions and forks. An answer is none if the bucket does not exist or is sealed.
 
-use super::wire::{wire, wire_records};
 use super::{QuerySpec, VersionEntry};
+use crate::codec::wire;
 pub use crate::erase::ErasePlan;
 use crate::keys::{self, RowKind};
 use crate::past::{self, Version};
 use crate::records::{
     Amount, BucketPhase, BucketRecord, ForkRecord, KeptRecord, ManifestRecord, ScheduleRecord,
-    SnapshotRecord, SnapshotSummary, VersionBody, VersionRecord, read_snapshot_name,
+    SnapshotRecord, SnapshotSummary, VersionBody, VersionRecord,
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::snapshots::{self, Showing, pins_from, queued_after};
@@ -15,13 +15,6 @@ use crate::store::scan::{bucket_of, collect, decode, key_of};
 use crate::store::{load, manifest_of, open_bucket, rows_from, stored};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, SnapshotName, Timestamp};
-
-wire_records! { versioned: SnapshotRecord, ScheduleRecord, ForkRecord }
-wire! { Amount { count, bytes } }
-wire! {
-    SnapshotName: |name, w| w.text(name.as_str()), |r| read_snapshot_name(r);
-    SnapshotSummary: |summary, w| summary.write(w), |r| SnapshotSummary::read(r);
-}
 
 /// A bucket's snapshots, schedules and forks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,7 +110,6 @@ pub struct PlanErase {
     pub key: ObjectKey,
 }
 wire! { PlanErase { bucket, key } }
-wire! { ErasePlan { shown, versions, has_more } }
 
 impl QuerySpec for PlanErase {
     const NUMBER: u8 = 189;

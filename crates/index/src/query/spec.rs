@@ -1,8 +1,7 @@
 //! What every kind of query declares, and the enums that carry queries and answers of any kind.
 
-use super::wire::{Wire, expect};
 use super::{Answer, Query};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Wire, Writer};
 use crate::rows::{ReadRows, RowsError};
 use esker_types::FormatLevel;
 
@@ -47,7 +46,7 @@ pub trait QuerySpec: Wire + Clone + Send + Sync + 'static {
 
     /// Reads what [`write_answer`](QuerySpec::write_answer) wrote.
     fn read_answer(r: &mut Reader) -> Result<Self::Answer, Malformed> {
-        Self::ANSWER_TAG.iter().try_for_each(|byte| expect(r, *byte))?;
+        Self::ANSWER_TAG.iter().try_for_each(|byte| r.tag(*byte))?;
         Wire::read_from(r)
     }
 }

@@ -1,7 +1,7 @@
 //! Queries about targets and queues (changes 11–13). They go to group 0.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys::{self, RowKind};
 use crate::queue;
 use crate::records::{GroupRecord, MessageRecord, QueueRecord, Receipt, TargetRecord};
@@ -9,9 +9,6 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{load, rows_under};
 use esker_types::{FormatLevel, Timestamp};
-
-wire_records! { versioned: TargetRecord, QueueRecord, MessageRecord }
-wire! { Receipt: |receipt, w| receipt.write(w), |r| Receipt::read(r); }
 
 /// One target.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,10 +5,9 @@ mod plan;
 pub use plan::{NextBatch, PlannedKey, UndoSource};
 
 use self::plan::{journal, next_batch};
+use super::QuerySpec;
 use super::spec::UNDO;
-use super::wire::{expect, wire, wire_records};
-use super::{QuerySpec, Wire};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::past;
 use crate::past::held_versions;
@@ -22,8 +21,6 @@ const RUNNING_MAX: usize = 256;
 /// Pages of a journal that one answer looks through for skipped keys.
 const SKIPPED_PAGES: usize = 10;
 
-wire_records! { inline: UndoJob, JournalPage, HistoryRecord, PastRecord }
-
 /// The bytes of an answer whose second number is present only if the bucket exists.
 macro_rules! undo_answer {
     ($tag:literal) => {
@@ -32,8 +29,8 @@ macro_rules! undo_answer {
         }
 
         fn read_answer(r: &mut Reader) -> Result<Self::Answer, Malformed> {
-            expect(r, UNDO)?;
-            r.option(|r| expect(r, $tag).and_then(|()| Wire::read_from(r)))
+            r.tag(UNDO)?;
+            r.option(|r| r.tag($tag).and_then(|()| Wire::read_from(r)))
         }
     };
 }

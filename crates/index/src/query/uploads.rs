@@ -1,9 +1,8 @@
 //! ListMultipartUploads, ListParts, and uploads that were completed.
 
 use super::grouped::{Item, walk};
-use super::wire::{wire, wire_records};
-use super::{KeyFilter, QuerySpec, Wire};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{KeyFilter, QuerySpec};
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::records::{CompletedRecord, PartPage, PartRecord, UploadRecord};
 use crate::rows::{ReadRows, RowsError};
@@ -12,8 +11,6 @@ use crate::store::scan::{decode, key_of};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, FormatLevel, ObjectKey, UploadId};
 use std::ops::ControlFlow;
-
-wire_records! { versioned: UploadRecord, PartPage }
 
 /// ListMultipartUploads.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! What buckets hold.
 
 use super::QuerySpec;
-use super::wire::{wire, wire_records};
+use crate::codec::wire;
 use crate::keys;
 use crate::records::{AccountUsage, BucketPhase, BucketRecord, BucketUsage, Usage, UsageHistory};
 use crate::rows::{ReadRows, RowsError};
@@ -9,8 +9,6 @@ use crate::store::accounts::account_usage;
 use crate::store::scan::{bucket_of, collect, decode};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, BucketName, FormatLevel};
-
-wire_records! { inline: Usage, UsageHistory, AccountUsage }
 
 /// What a bucket holds.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,8 @@
 //! One version, and ListObjectVersions: keys in byte order, within a key newest first, objects and markers in that one order.
 
 use super::grouped::{Item, walk};
-use super::wire::{wire, wire_records};
-use super::{KeyFilter, QuerySpec, Wire};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{KeyFilter, QuerySpec};
+use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::records::{BucketRecord, ManifestRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
@@ -12,8 +11,6 @@ use crate::store::{acl_of, locate, manifest_of, newest, open_bucket, tags_of, ve
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId, VersioningState};
 use std::ops::ControlFlow;
-
-wire_records! { versioned: VersionRecord, ManifestRecord }
 
 /// One version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,7 +78,7 @@ impl QuerySpec for GetVersion {
         match answer {
             Some(version) if w.level() >= FormatLevel::Three => {
                 version.write_to(w.u8(EXTENDED_VERSION));
-                version.acl.write_to(w.pairs(&version.tags).u64(version.settings));
+                version.acl.write_to(w.put(&version.tags).u64(version.settings));
             }
             _ => answer.write_to(w.u8(Self::NUMBER)),
         }
@@ -107,21 +104,14 @@ const EXTENDED_VERSION: u8 = 18;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
     /// The version's record.
-    Record = 0,
+    Record,
     /// Also where its data is.
-    Manifest = 1,
+    Manifest,
     /// Also its tags and its access control list, which groups have from level 3 on.
-    Attachments = 2,
+    Attachments,
 }
 
-wire! {
-    Detail: |detail, w| w.u8(*detail as u8), |r| match r.u8()? {
-        0 => Ok(Detail::Record),
-        1 => Ok(Detail::Manifest),
-        2 => Ok(Detail::Attachments),
-        _ => Err(r.malformed()),
-    };
-}
+wire! { enum Detail { 0 => Record, 1 => Manifest, 2 => Attachments } }
 
 /// One version, or that there is none.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Who may do what with a version, as far as the version itself says so.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::{Malformed, Reader, Writer, wire};
 use bytes::Bytes;
 use esker_types::Sequence;
 
@@ -25,6 +25,7 @@ pub struct VersionState {
     /// [`VersionAccess::changes`]
     pub changes: u32,
 }
+wire! { VersionState { sequence, changes } }
 
 const HAS_OWNER: u8 = 1;
 const HAS_ACL: u8 = 2;
@@ -64,15 +65,4 @@ pub struct AclRecord {
     /// As whoever set it wrote it: the index knows nothing of it.
     pub acl: Bytes,
 }
-
-impl Record for AclRecord {
-    const NAME: &'static str = "access control list";
-
-    fn write(&self, w: &mut Writer) {
-        w.bytes(&self.acl);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(AclRecord { acl: r.bytes()? })
-    }
-}
+record! { "access control list", AclRecord { acl } }

@@ -1,7 +1,7 @@
 //! What versions keep beside their bytes and headers.
 
-use super::{Encryption, Record, read_version_lock, write_version_lock};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{Encryption, record};
+use crate::codec::{Malformed, Reader, Writer, encoding, wire};
 use bytes::Bytes;
 use esker_seal::Envelope;
 use esker_types::{StorageClass, VersionLock};
@@ -27,6 +27,8 @@ pub struct Attachments {
     /// Its storage class. A copy does not inherit its source's.
     pub storage_class: StorageClass,
 }
+// The places of the encryption and the storage class depend on what holds them.
+wire! { Attachments { author, tags, lock, owner, acl } without { encryption, storage_class } }
 
 impl Attachments {
     /// Longest id of an author, in bytes.
@@ -66,43 +68,16 @@ impl Attachments {
             && self.encryption.as_ref().is_none_or(|encryption| encryption.is_bounded())
     }
 
-    /// Writes all but the encryption and the storage class, whose places depend on what holds them.
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.option(self.author.as_ref(), |w, author| {
-            w.text(author);
-        });
-        w.pairs(&self.tags);
-        write_version_lock(w, self.lock);
-        w.option(self.owner.as_ref(), |w, owner| {
-            w.text(owner);
-        });
-        w.option(self.acl.as_ref(), |w, acl| {
-            w.bytes(acl);
-        });
-    }
-
     /// Writes nothing if there is no encryption: the number of the command or record says whether there is.
     pub(crate) fn write_encryption(&self, w: &mut Writer) {
         if let Some(encryption) = &self.encryption {
-            encryption.write(w);
+            w.put(encryption);
         }
     }
 
     pub(crate) fn read_encryption(&mut self, r: &mut Reader) -> Result<(), Malformed> {
-        self.encryption = Some(Box::new(Encryption::read(r)?));
+        self.encryption = Some(r.get()?);
         Ok(())
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<Attachments, Malformed> {
-        Ok(Attachments {
-            author: r.option(Reader::text)?,
-            tags: r.pairs()?,
-            lock: read_version_lock(r)?,
-            owner: r.option(Reader::text)?,
-            acl: r.option(Reader::bytes)?,
-            encryption: None,
-            storage_class: StorageClass::Standard,
-        })
     }
 }
 
@@ -128,15 +103,11 @@ pub struct TagsRecord {
     /// Keys and values, as they were given.
     pub tags: Vec<(String, String)>,
 }
+record! { "tags", TagsRecord { tags } }
 
-impl Record for TagsRecord {
-    const NAME: &'static str = "tags";
-
-    fn write(&self, w: &mut Writer) {
-        w.pairs(&self.tags);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(TagsRecord { tags: r.pairs()? })
-    }
+encoding! {
+    /// Attachments, followed by their optional encryption.
+    WithEncryption for Attachments:
+        |attachments, w| w.put(attachments).put(&attachments.encryption),
+        |r| r.get().map(|(first, encryption)| Attachments { encryption, ..first })
 }

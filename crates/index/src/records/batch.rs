@@ -1,7 +1,7 @@
 //! Rows of batch jobs. The index tracks a job's status and which of its tasks are settled; gateways know what the tasks are.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::Timestamp;
 
@@ -15,19 +15,8 @@ pub struct BatchId {
     /// Its number within that account.
     pub number: u128,
 }
-
-/// An entry of the queue of jobs.
-impl Record for BatchId {
-    const NAME: &'static str = "batch job id";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.account).raw(&self.number.to_be_bytes());
-    }
-
-    fn read(r: &mut Reader) -> Result<BatchId, Malformed> {
-        Ok(BatchId { account: r.u64()?, number: u128::from_be_bytes(r.array()?) })
-    }
-}
+// As a row, it is an entry of the queue of jobs.
+record! { "batch job id", BatchId { account, number } }
 
 /// The status of a job. The numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +44,10 @@ pub enum BatchStatus {
     /// It failed.
     Failed = 10,
 }
+wire! {
+    BatchStatus: |value, w| w.u8(*value as u8),
+        |r| BatchStatus::ALL.get(usize::from(r.u8()?)).map(|(status, _)| *status).ok_or(r.malformed());
+}
 
 impl BatchStatus {
     /// Every status with its name in S3, in the order of their numbers.
@@ -81,11 +74,6 @@ impl BatchStatus {
     pub fn is_final(self) -> bool {
         matches!(self, BatchStatus::Complete | BatchStatus::Cancelled | BatchStatus::Failed)
     }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<BatchStatus, Malformed> {
-        let found = BatchStatus::ALL.get(usize::from(r.u8()?));
-        found.map(|(status, _)| *status).ok_or(r.malformed())
-    }
 }
 
 /// Which tasks are settled, that is, have succeeded or failed for good. Tasks are numbered from 0 in the manifest's order, and
@@ -101,6 +89,7 @@ pub struct BatchProgress {
     /// How many of the settled tasks failed.
     pub failed: u64,
 }
+wire! { BatchProgress { total, position, window, failed } }
 
 impl BatchProgress {
     /// How many tasks from `position` on may settle.
@@ -137,6 +126,7 @@ pub struct BatchWindow {
     /// When the row last changed.
     pub at: Timestamp,
 }
+record! { "window of batch tasks", BatchWindow { last, done, at } }
 
 impl BatchWindow {
     /// As long as group 0 keeps a job that has ended. After that, a new job may have the same id.
@@ -162,18 +152,6 @@ impl BatchWindow {
     }
 }
 
-impl Record for BatchWindow {
-    const NAME: &'static str = "window of batch tasks";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.last).raw(&self.done.to_be_bytes()).time(self.at);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(BatchWindow { last: r.u64()?, done: u128::from_be_bytes(r.array()?), at: r.time()? })
-    }
-}
-
 /// Why a task or a whole job failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchFailure {
@@ -184,18 +162,7 @@ pub struct BatchFailure {
     /// The error message.
     pub message: String,
 }
-
-impl Record for BatchFailure {
-    const NAME: &'static str = "batch failure";
-
-    fn write(&self, w: &mut Writer) {
-        w.u16(self.status).text(&self.code).text(&self.message);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(BatchFailure { status: r.u16()?, code: r.text()?, message: r.text()? })
-    }
-}
+record! { "batch failure", BatchFailure { status, code, message } }
 
 /// The state of a job, and what lists show of it. Every task rewrites this row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -227,6 +194,10 @@ pub struct BatchJob {
     /// When that lease ends.
     pub leased_until: Timestamp,
 }
+record! { "batch job", BatchJob {
+    id, operation, description, priority, created, status, since, reason, failures, progress,
+    failure_rows_from, holder, leased_until
+} }
 
 impl BatchJob {
     /// How long a lease lasts. It can be short because it only saves work: two gateways on one job settle no task twice.
@@ -249,46 +220,6 @@ impl BatchJob {
     }
 }
 
-impl Record for BatchJob {
-    const NAME: &'static str = "batch job";
-
-    fn write(&self, w: &mut Writer) {
-        self.id.write(w);
-        w.text(&self.operation).text(&self.description).u32(self.priority).time(self.created);
-        w.u8(self.status as u8).time(self.since).text(&self.reason);
-        w.list(&self.failures, |w, failure| failure.write(w));
-        let BatchProgress { total, position, window, failed } = self.progress;
-        w.u64(total).u64(position).raw(&window.to_be_bytes()).u64(failed);
-        w.option(self.failure_rows_from, |w, task| {
-            w.u64(task);
-        });
-        w.u64(self.holder).time(self.leased_until);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(BatchJob {
-            id: BatchId::read(r)?,
-            operation: r.text()?,
-            description: r.text()?,
-            priority: r.u32()?,
-            created: r.time()?,
-            status: BatchStatus::read(r)?,
-            since: r.time()?,
-            reason: r.text()?,
-            failures: r.list(BatchFailure::read)?,
-            progress: BatchProgress {
-                total: r.u64()?,
-                position: r.u64()?,
-                window: u128::from_be_bytes(r.array()?),
-                failed: r.u64()?,
-            },
-            failure_rows_from: r.option(Reader::u64)?,
-            holder: r.u64()?,
-            leased_until: r.time()?,
-        })
-    }
-}
-
 /// The parts of a job that may be large, and that tasks don't change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchDefinition {
@@ -299,15 +230,4 @@ pub struct BatchDefinition {
     /// Its own tags.
     pub tags: Vec<(String, String)>,
 }
-
-impl Record for BatchDefinition {
-    const NAME: &'static str = "batch job definition";
-
-    fn write(&self, w: &mut Writer) {
-        w.bytes(&self.document).bytes(&self.creator).pairs(&self.tags);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(BatchDefinition { document: r.bytes()?, creator: r.bytes()?, tags: r.pairs()? })
-    }
-}
+record! { "batch job definition", BatchDefinition { document, creator, tags } }

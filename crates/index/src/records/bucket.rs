@@ -1,10 +1,7 @@
 //! Rows of buckets: what a name stands for, and what orders an incarnation's versions.
 
-use super::{
-    BucketUsage, FeedPhase, InitialSettings, MirrorSummary, Origin, Record, Role, SnapshotSummary,
-    read_bucket_lock, read_initial_settings, write_bucket_lock, write_initial_settings,
-};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{BucketUsage, FeedPhase, InitialSettings, MirrorSummary, Origin, Record, Role, SnapshotSummary};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use crate::live::Tree;
 use esker_types::{
     BucketId, BucketLock, BucketName, FormatLevel, GroupId, MfaDelete, Sequence, Timestamp, VersioningState,
@@ -18,6 +15,7 @@ pub enum DirectoryState {
     /// The incarnation is open.
     Active,
 }
+wire! { enum DirectoryState { 0 => Creating, 1 => Active } }
 
 /// What a bucket's name stands for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +37,7 @@ pub struct DirectoryEntry {
     /// What it is or was imported from. With one its incarnation opens as filling, whoever finishes its creation.
     pub origin: Option<Origin>,
 }
+wire! { base DirectoryEntry { id, group, owner, created, state } without { lock, settings, origin } }
 
 impl Record for DirectoryEntry {
     const NAME: &'static str = "bucket directory entry";
@@ -49,45 +48,27 @@ impl Record for DirectoryEntry {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.u64(self.id.0).u16(self.group.0).text(&self.owner).time(self.created);
-        w.u8(match self.state {
-            DirectoryState::Creating => 0,
-            DirectoryState::Active => 1,
-        });
+        self.write_base(w);
         if w.level() > FormatLevel::Two {
-            write_bucket_lock(w, self.lock);
-            write_initial_settings(w, &self.settings);
+            w.put(&self.lock).put(&self.settings);
         }
         if let Some(origin) = &self.origin {
-            origin.write(w);
+            w.put(origin);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let second = Self::read_old(r, 2)?;
-        Ok(DirectoryEntry { origin: Some(Origin::read(r)?), ..second })
+        Ok(DirectoryEntry { origin: Some(r.get()?), ..second })
     }
 
     /// Each version begins with the fields of the one before.
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
-        let first = DirectoryEntry {
-            id: BucketId(r.u64()?),
-            group: GroupId(r.u16()?),
-            owner: r.text()?,
-            created: r.time()?,
-            state: match r.u8()? {
-                0 => DirectoryState::Creating,
-                1 => DirectoryState::Active,
-                _ => return Err(r.malformed()),
-            },
-            lock: None,
-            settings: Vec::new(),
-            origin: None,
-        };
+        let first = Self::read_base(r)?;
         if version == 1 {
             return Ok(first);
         }
-        Ok(DirectoryEntry { lock: read_bucket_lock(r)?, settings: read_initial_settings(r)?, ..first })
+        Ok(DirectoryEntry { lock: r.get()?, settings: r.get()?, ..first })
     }
 }
 
@@ -101,6 +82,7 @@ pub enum BucketPhase {
     /// It was deleted while empty: it answers as if it were gone, and is cleaned up step by step.
     Sealed,
 }
+wire! { enum BucketPhase { 0 => Open, 1 => Sealed, 2 => Filling } }
 
 /// One incarnation of a bucket: what its versions need to be ordered.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,22 +175,14 @@ impl Record for BucketRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.text(self.name.as_str()).text(&self.owner);
-        w.u8(match self.phase {
-            BucketPhase::Open => 0,
-            BucketPhase::Sealed => 1,
-            BucketPhase::Filling => 2,
-        });
-        w.u8(versioning_number(self.versioning));
+        w.put(&self.name).put(&self.owner).put(&self.phase).put(&self.versioning);
         w.u64(self.sequence.0).time(self.last_modified).u64(self.versions);
         self.live.write(w);
         if w.level() > FormatLevel::One {
             w.u64(self.settings);
         }
         if w.level() > FormatLevel::Two {
-            write_bucket_lock(w, self.lock);
-            self.usage.write(w);
-            w.option(self.mfa_delete, write_mfa_delete);
+            w.put(&self.lock).put(&self.usage).put(&self.mfa_delete);
         }
         if self.needs_level_five() {
             let feed = match self.feed {
@@ -231,7 +205,7 @@ impl Record for BucketRecord {
                 None => w.u8(flags),
             };
             if self.has_snapshot_summary() {
-                self.snapshots.write(w);
+                w.put(&self.snapshots);
             }
         }
     }
@@ -255,7 +229,7 @@ impl Record for BucketRecord {
         };
         record.boundary = (flags & HAS_BOUNDARY != 0).then(|| r.u64().map(Sequence)).transpose()?;
         if flags & HAS_SNAPSHOTS != 0 {
-            record.snapshots = SnapshotSummary::read(r)?;
+            record.snapshots = r.get()?;
         }
         // A filling bucket has no flags. Another one without any would have two encodings, and so would an empty summary.
         let is_valid = (record.phase == BucketPhase::Filling) == (flags == 0)
@@ -266,15 +240,13 @@ impl Record for BucketRecord {
     /// Each version begins with the fields of the one before.
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
         let mut record = BucketRecord {
-            name: BucketName::parse(&r.text()?).map_err(|_| r.malformed())?,
+            name: r.get()?,
             owner: r.text()?,
-            phase: match r.u8()? {
-                0 => BucketPhase::Open,
-                1 => BucketPhase::Sealed,
-                2 if version == 4 => BucketPhase::Filling,
-                _ => return Err(r.malformed()),
+            phase: match r.get()? {
+                BucketPhase::Filling if version < 4 => return Err(r.malformed()),
+                phase => phase,
             },
-            versioning: read_versioning(r)?,
+            versioning: r.get()?,
             sequence: Sequence(r.u64()?),
             last_modified: r.time()?,
             versions: r.u64()?,
@@ -292,34 +264,9 @@ impl Record for BucketRecord {
             record.settings = r.u64()?;
         }
         if version > 2 {
-            (record.lock, record.usage) = (read_bucket_lock(r)?, BucketUsage::read(r)?);
-            record.mfa_delete = r.option(read_mfa_delete)?;
+            (record.lock, record.usage) = (r.get()?, r.get()?);
+            record.mfa_delete = r.get()?;
         }
         Ok(record)
-    }
-}
-
-pub(crate) fn write_mfa_delete(w: &mut Writer, mfa_delete: MfaDelete) {
-    w.flag(mfa_delete == MfaDelete::Enabled);
-}
-
-pub(crate) fn read_mfa_delete(r: &mut Reader) -> Result<MfaDelete, Malformed> {
-    Ok(if r.flag()? { MfaDelete::Enabled } else { MfaDelete::Disabled })
-}
-
-pub(crate) fn versioning_number(state: VersioningState) -> u8 {
-    match state {
-        VersioningState::Unversioned => 0,
-        VersioningState::Enabled => 1,
-        VersioningState::Suspended => 2,
-    }
-}
-
-pub(crate) fn read_versioning(r: &mut Reader) -> Result<VersioningState, Malformed> {
-    match r.u8()? {
-        0 => Ok(VersioningState::Unversioned),
-        1 => Ok(VersioningState::Enabled),
-        2 => Ok(VersioningState::Suspended),
-        _ => Err(r.malformed()),
     }
 }

@@ -1,11 +1,8 @@
 //! Rows of a cluster: its nodes, its settings, where its blobs belong, and which replicas are late.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
-use esker_types::{
-    ClusterSettings, Fence, NodeId, NodeInfo, NodeRoles, NodeState, PlacementEpoch, PlacementGroup, majority,
-};
-use std::num::NonZeroU8;
+use super::record;
+use crate::codec::wire;
+use esker_types::{ClusterSettings, NodeId, NodeInfo, NodeState, PlacementEpoch, PlacementGroup, majority};
 
 /// What the cluster keeps of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,24 +12,12 @@ pub struct NodeRecord {
     /// Its standing.
     pub state: NodeState,
 }
+record! { "node", NodeRecord { info, state } }
 
 impl NodeRecord {
     /// Whether it takes part in the cluster: `Active` or `Draining`.
     pub fn takes_part(&self) -> bool {
         matches!(self.state, NodeState::Active | NodeState::Draining)
-    }
-}
-
-impl Record for NodeRecord {
-    const NAME: &'static str = "node";
-
-    fn write(&self, w: &mut Writer) {
-        write_node_info(w, &self.info);
-        w.u8(node_state_number(self.state));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(NodeRecord { info: read_node_info(r)?, state: read_node_state(r)? })
     }
 }
 
@@ -46,20 +31,7 @@ pub struct TopologyRecord {
     /// How many placement groups there are; none before they are made.
     pub placements: u16,
 }
-
-impl Record for TopologyRecord {
-    const NAME: &'static str = "topology record";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.version);
-        write_settings(w, self.settings);
-        w.u16(self.placements);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(TopologyRecord { version: r.u64()?, settings: read_settings(r)?, placements: r.u16()? })
-    }
-}
+record! { "topology record", TopologyRecord { version, settings, placements } }
 
 /// Where the blobs of one placement group are, and where they are going.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +49,7 @@ pub struct PlacementState {
     /// Those of [`copiers`](PlacementState::copiers) that have every blob of the group, in order of their ids.
     pub copied: Vec<NodeId>,
 }
+record! { "placement", PlacementState { group, epoch, replicas, target, fenced, copied } }
 
 impl PlacementState {
     /// Whether the group is being moved.
@@ -113,29 +86,6 @@ impl PlacementState {
     }
 }
 
-impl Record for PlacementState {
-    const NAME: &'static str = "placement";
-
-    fn write(&self, w: &mut Writer) {
-        write_fence(w, self.group, self.epoch);
-        for nodes in [&self.replicas, &self.target, &self.fenced, &self.copied] {
-            write_nodes(w, nodes);
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let Fence { group, epoch } = read_fence(r)?;
-        Ok(PlacementState {
-            group,
-            epoch,
-            replicas: read_nodes(r)?,
-            target: read_nodes(r)?,
-            fenced: read_nodes(r)?,
-            copied: read_nodes(r)?,
-        })
-    }
-}
-
 /// The placement groups that one version of the topology changed, if it changed nothing else (scale 20).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MovesRecord {
@@ -144,20 +94,7 @@ pub struct MovesRecord {
     /// The groups.
     pub groups: Vec<PlacementGroup>,
 }
-
-impl Record for MovesRecord {
-    const NAME: &'static str = "record of moves";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.version).list(&self.groups, |w, group| {
-            w.u16(group.0);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(MovesRecord { version: r.u64()?, groups: r.list(|r| r.u16().map(PlacementGroup))? })
-    }
-}
+record! { "record of moves", MovesRecord { version, groups } }
 
 /// Data of which a node lacks blobs that it should have, as far as was known when it was committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,75 +102,4 @@ pub struct RepairRecord {
     /// The data's length in bytes.
     pub length: u64,
 }
-
-impl Record for RepairRecord {
-    const NAME: &'static str = "repair";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.length);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(RepairRecord { length: r.u64()? })
-    }
-}
-
-pub(crate) fn write_node_info(w: &mut Writer, info: &NodeInfo) {
-    w.text(&info.address).u8(info.roles.bits()).text(&info.zone).text(&info.host).u32(info.weight);
-}
-
-pub(crate) fn read_node_info(r: &mut Reader) -> Result<NodeInfo, Malformed> {
-    Ok(NodeInfo {
-        address: r.text()?,
-        roles: NodeRoles::from_bits(r.u8()?).ok_or(r.malformed())?,
-        zone: r.text()?,
-        host: r.text()?,
-        weight: r.u32()?,
-    })
-}
-
-pub(crate) fn node_state_number(state: NodeState) -> u8 {
-    match state {
-        NodeState::Active => 0,
-        NodeState::Draining => 1,
-        NodeState::Lost => 2,
-        NodeState::Removed => 3,
-    }
-}
-
-pub(crate) fn read_node_state(r: &mut Reader) -> Result<NodeState, Malformed> {
-    match r.u8()? {
-        0 => Ok(NodeState::Active),
-        1 => Ok(NodeState::Draining),
-        2 => Ok(NodeState::Lost),
-        3 => Ok(NodeState::Removed),
-        _ => Err(r.malformed()),
-    }
-}
-
-pub(crate) fn write_settings(w: &mut Writer, settings: ClusterSettings) {
-    w.u8(settings.replicas.get()).u8(settings.voters.get());
-}
-
-pub(crate) fn read_settings(r: &mut Reader) -> Result<ClusterSettings, Malformed> {
-    let mut count = || NonZeroU8::new(r.u8()?).ok_or(r.malformed());
-    Ok(ClusterSettings { replicas: count()?, voters: count()? })
-}
-
-pub(crate) fn write_nodes(w: &mut Writer, nodes: &[NodeId]) {
-    w.list(nodes, |w, node| {
-        w.u64(node.0);
-    });
-}
-
-pub(crate) fn read_nodes(r: &mut Reader) -> Result<Vec<NodeId>, Malformed> {
-    r.list(|r| Ok(NodeId(r.u64()?)))
-}
-
-pub(crate) fn write_fence(w: &mut Writer, group: PlacementGroup, epoch: PlacementEpoch) {
-    w.u16(group.0).u64(epoch.0);
-}
-
-pub(crate) fn read_fence(r: &mut Reader) -> Result<Fence, Malformed> {
-    Ok(Fence { group: PlacementGroup(r.u16()?), epoch: PlacementEpoch(r.u64()?) })
-}
+record! { "repair", RepairRecord { length } }

@@ -1,7 +1,7 @@
 //! Rows of data ids and of garbage.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::wire;
 use esker_types::{BlobId, DataId, ManifestId, Timestamp};
 
 /// What the group knows of a data id. No row: nothing, so an upload may still be under way.
@@ -23,6 +23,12 @@ pub enum DataRecord {
     /// It is a shard, and this blob's stripe names it.
     Shard(BlobId),
 }
+record! { "data record", enum DataRecord {
+    0 => Held,
+    1 => Condemned(at),
+    2 => Staged { stripes, length, at },
+    3 => Shard(blob),
+} }
 
 impl DataRecord {
     /// Whether the orphan sweep must leave the data alone.
@@ -30,29 +36,6 @@ impl DataRecord {
         match self {
             DataRecord::Held | DataRecord::Staged { .. } | DataRecord::Shard(_) => true,
             DataRecord::Condemned(_) => false,
-        }
-    }
-}
-
-impl Record for DataRecord {
-    const NAME: &'static str = "data record";
-
-    fn write(&self, w: &mut Writer) {
-        match self {
-            DataRecord::Held => w.u8(0),
-            DataRecord::Condemned(at) => w.u8(1).time(*at),
-            DataRecord::Staged { stripes, length, at } => w.u8(2).u32(*stripes).u64(*length).time(*at),
-            DataRecord::Shard(blob) => w.u8(3).raw(blob.data.as_bytes()).u32(blob.chunk),
-        };
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        match r.u8()? {
-            0 => Ok(DataRecord::Held),
-            1 => Ok(DataRecord::Condemned(r.time()?)),
-            2 => Ok(DataRecord::Staged { stripes: r.u32()?, length: r.u64()?, at: r.time()? }),
-            3 => Ok(DataRecord::Shard(BlobId { data: DataId::from_bytes(r.array()?), chunk: r.u32()? })),
-            _ => Err(r.malformed()),
         }
     }
 }
@@ -65,6 +48,7 @@ pub enum GarbageItem {
     /// Uploads or parts that no manifest took, or shards that no stripe names, with their lengths in bytes.
     Data(Vec<(DataId, u64)>),
 }
+wire! { enum GarbageItem { 0 => Manifest(manifest), 1 => Data(list) } }
 
 /// A garbage entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,32 +60,7 @@ pub struct GarbageRecord {
     /// The data.
     pub item: GarbageItem,
 }
-
-impl Record for GarbageRecord {
-    const NAME: &'static str = "garbage entry";
-
-    fn write(&self, w: &mut Writer) {
-        w.time(self.since).u32(self.reclaimed);
-        match &self.item {
-            GarbageItem::Manifest(manifest) => w.u8(0).raw(manifest.as_bytes()),
-            GarbageItem::Data(list) => w.u8(1).list(list, |w, (data, length)| {
-                w.raw(data.as_bytes()).u64(*length);
-            }),
-        };
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(GarbageRecord {
-            since: r.time()?,
-            reclaimed: r.u32()?,
-            item: match r.u8()? {
-                0 => GarbageItem::Manifest(ManifestId::from_bytes(r.array()?)),
-                1 => GarbageItem::Data(r.list(|r| Ok((DataId::from_bytes(r.array()?), r.u64()?)))?),
-                _ => return Err(r.malformed()),
-            },
-        })
-    }
-}
+record! { "garbage entry", GarbageRecord { since, reclaimed, item } }
 
 /// Keeps garbage from being collected while a backup runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,15 +70,4 @@ pub struct GarbageHold {
     /// When it expires, unless it is renewed.
     pub until: Timestamp,
 }
-
-impl Record for GarbageHold {
-    const NAME: &'static str = "hold on garbage";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.first_entry).time(self.until);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(GarbageHold { first_entry: r.u64()?, until: r.time()? })
-    }
-}
+record! { "hold on garbage", GarbageHold { first_entry, until } }

@@ -1,7 +1,7 @@
 //! The delivery of one bucket's events or objects to one target (changes 7, 10, 29). Its position is that of a reader of the feed.
 
-use super::{Record, ReplicationProgress};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{Record, ReplicationProgress, record};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use bytes::Bytes;
 use esker_types::{FormatLevel, Sequence, Timestamp};
 
@@ -27,22 +27,27 @@ pub struct DeliveryRecord {
     /// Set if it sends objects. It then has no rules of its own and no notices, and ends at once with its rules or its bucket.
     pub replication: Option<ReplicationProgress>,
 }
+wire! { base DeliveryRecord {
+    revision, state, delivered, error, test, gap, ends_at, outlives_bucket
+} without { replication } }
 
 /// Whether anybody works on a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeliveryState {
     /// Any node may claim it at once.
-    Idle = 0,
+    Idle,
     /// A node has claimed it, and may have stopped since.
-    Claimed = 1,
+    Claimed,
     /// Nobody may claim it.
-    Paused = 2,
+    Paused,
 }
+wire! { enum DeliveryState { 0 => Idle, 1 => Claimed, 2 => Paused } }
 
 /// The rules of a delivery, oldest first. Each holds for the changes after its sequence; none selects nothing. The index
 /// does not interpret them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeliveryRules(pub Vec<(Sequence, Option<Bytes>)>);
+record! { "delivery rules", DeliveryRules(rules) }
 
 impl DeliveryRecord {
     /// Most deliveries to the targets of one account.
@@ -110,50 +115,18 @@ impl Record for DeliveryRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.u64(self.revision).u8(self.state as u8).u64(self.delivered);
-        w.option(self.error.as_ref(), |w, error| _ = w.text(error));
-        w.option(self.test, |w, time| _ = w.time(time)).option(self.gap, |w, time| _ = w.time(time));
-        w.option(self.ends_at, |w, last| _ = w.u64(last.0)).flag(self.outlives_bucket);
+        self.write_base(w);
         if let Some(progress) = &self.replication {
-            progress.write(w);
+            w.put(progress);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_old(r, 1)?;
-        Ok(DeliveryRecord { replication: Some(ReplicationProgress::read(r)?), ..first })
+        let first = Self::read_base(r)?;
+        Ok(DeliveryRecord { replication: Some(r.get()?), ..first })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(DeliveryRecord {
-            revision: r.u64()?,
-            state: match r.u8()? {
-                0 => DeliveryState::Idle,
-                1 => DeliveryState::Claimed,
-                2 => DeliveryState::Paused,
-                _ => return Err(r.malformed()),
-            },
-            delivered: r.u64()?,
-            error: r.option(Reader::text)?,
-            test: r.option(Reader::time)?,
-            gap: r.option(Reader::time)?,
-            ends_at: r.option(Reader::u64)?.map(Sequence),
-            outlives_bucket: r.flag()?,
-            replication: None,
-        })
-    }
-}
-
-impl Record for DeliveryRules {
-    const NAME: &'static str = "delivery rules";
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.0, |w, (after, rules)| {
-            w.u64(after.0).option(rules.as_ref(), |w, rules| _ = w.bytes(rules));
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        r.list(|r| Ok((Sequence(r.u64()?), r.option(Reader::bytes)?))).map(DeliveryRules)
+        Self::read_base(r)
     }
 }

@@ -1,7 +1,7 @@
 //! A bucket's change feed and its readers (changes 2, 3). The changes themselves are in [`ChangeRecord`](super::ChangeRecord).
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::{Record, record};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use esker_types::{FormatLevel, Sequence, Timestamp};
 use std::fmt;
 
@@ -25,6 +25,7 @@ pub struct Position {
     /// Random bits of the command that made the change, or opened the feed.
     pub mark: u64,
 }
+wire! { Position { sequence, mark } }
 
 impl Position {
     /// Reads what `Display` wrote, and no other spelling of it.
@@ -35,14 +36,6 @@ impl Position {
             mark: u64::from_str_radix(mark, 16).ok()?,
         };
         (position.to_string() == text).then_some(position)
-    }
-
-    pub(crate) fn write(self, w: &mut Writer) {
-        w.u64(self.sequence.0).u64(self.mark);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<Position, Malformed> {
-        Ok(Position { sequence: Sequence(r.u64()?), mark: r.u64()? })
     }
 }
 
@@ -60,19 +53,7 @@ pub struct FeedRecord {
     /// It stays open until then even without a reader.
     pub leased_until: Timestamp,
 }
-
-impl Record for FeedRecord {
-    const NAME: &'static str = "feed";
-
-    fn write(&self, w: &mut Writer) {
-        self.start.write(w);
-        w.time(self.leased_until);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(FeedRecord { start: Position::read(r)?, leased_until: r.time()? })
-    }
-}
+record! { "feed", FeedRecord { start, leased_until } }
 
 /// Whether the feed keeps changes for a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,6 +63,7 @@ pub enum ReaderState {
     /// The reader has missed changes. It stays, to show that, until it is skipped or removed.
     Expired,
 }
+wire! { enum ReaderState { 0 => Active, 1 => Expired } }
 
 /// A named reader of a feed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,6 +80,7 @@ pub struct ReaderRecord {
     /// last reported progress.
     pub mirrored_at: Option<Timestamp>,
 }
+wire! { base ReaderRecord { position, owner, lag_seconds_max, state } without { mirrored_at } }
 
 impl ReaderRecord {
     /// Most readers of a bucket, the expired ones included.
@@ -133,25 +116,18 @@ impl Record for ReaderRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        self.position.write(w);
-        w.text(&self.owner).u32(self.lag_seconds_max).flag(self.state == ReaderState::Expired);
+        self.write_base(w);
         if let Some(at) = self.mirrored_at {
             w.time(at);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_old(r, 1)?;
+        let first = Self::read_base(r)?;
         Ok(ReaderRecord { mirrored_at: Some(r.time()?), ..first })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(ReaderRecord {
-            position: Position::read(r)?,
-            owner: r.text()?,
-            lag_seconds_max: r.u32()?,
-            state: if r.flag()? { ReaderState::Expired } else { ReaderState::Active },
-            mirrored_at: None,
-        })
+        Self::read_base(r)
     }
 }

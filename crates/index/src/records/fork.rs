@@ -1,8 +1,7 @@
 //! Forks: buckets that are filled from another bucket of their group (snapshots 12 to 16).
 
-use super::snapshot::write_time;
-use super::{Origin, Record};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{Origin, record};
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, Sequence, Timestamp};
 
@@ -46,29 +45,11 @@ pub struct ForkRecord {
     /// Once it is discarded: the row up to which its versions are purged.
     pub purged_to: Bytes,
 }
+record! { "fork", ForkRecord { source, at, has_pin, expires, purged_to } }
 
 impl ForkRecord {
     /// The kind of job that fills it.
     pub const JOB_KIND: &str = "fork";
     /// Most forks that pin one source. They take no places from its snapshots, since any reader of the source can start one.
     pub const PINS_PER_SOURCE_MAX: u16 = 100;
-}
-
-impl Record for ForkRecord {
-    const NAME: &'static str = "fork";
-
-    fn write(&self, w: &mut Writer) {
-        write_time(w.u64(self.source.0).u64(self.at.0).flag(self.has_pin), self.expires)
-            .bytes(&self.purged_to);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ForkRecord {
-            source: BucketId(r.u64()?),
-            at: Sequence(r.u64()?),
-            has_pin: r.flag()?,
-            expires: r.option(Reader::time)?,
-            purged_to: r.bytes()?,
-        })
-    }
 }

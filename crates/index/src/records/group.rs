@@ -2,7 +2,7 @@
 
 use super::Record;
 use crate::clock::{ClockHistory, GroupClock};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use esker_types::{FormatLevel, ManifestId, RequestId, Timestamp};
 
 /// What a Raft group knows of itself.
@@ -38,6 +38,9 @@ pub struct GroupRecord {
     /// The jumps of `time`. Level 6.
     pub clock_history: Option<ClockHistory>,
 }
+wire! { base GroupRecord {
+    time, last_bucket, next_garbage, first_garbage, outcomes_from, completed_from
+} without { repairs, garbage_entries, garbage_bytes, counted_from, last_inline, level, clock_history } }
 
 impl GroupRecord {
     /// The group's time with its jumps.
@@ -85,8 +88,7 @@ impl Record for GroupRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.time(self.time).u64(self.last_bucket).u64(self.next_garbage).u64(self.first_garbage);
-        w.time(self.outcomes_from).time(self.completed_from);
+        self.write_base(w);
         w.u64(self.repairs).u64(self.garbage_entries).u64(self.garbage_bytes).u64(self.counted_from);
         w.time(self.last_inline);
         // Without it the level is 1.
@@ -94,18 +96,19 @@ impl Record for GroupRecord {
             w.level_number(self.level);
         }
         if let Some(history) = self.clock_history {
-            history.write(w);
+            w.put(&history);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let fourth = read_fourth(r)?;
-        Ok(GroupRecord { clock_history: Some(ClockHistory::read(r)?), ..fourth })
+        Ok(GroupRecord { clock_history: Some(r.get()?), ..fourth })
     }
 
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
         match version {
-            1 => read_first(r).map(|first| GroupRecord { counted_from: first.next_garbage, ..first }),
+            1 => GroupRecord::read_base(r)
+                .map(|first| GroupRecord { counted_from: first.next_garbage, ..first }),
             2 => read_second(r),
             3 => read_third(r),
             _ => read_fourth(r),
@@ -127,25 +130,12 @@ fn read_third(r: &mut Reader) -> Result<GroupRecord, Malformed> {
 
 /// The fields of version 2, with which version 3 begins.
 fn read_second(r: &mut Reader) -> Result<GroupRecord, Malformed> {
-    let first = read_first(r)?;
+    let first = GroupRecord::read_base(r)?;
     Ok(GroupRecord {
         repairs: r.u64()?,
         garbage_entries: r.u64()?,
         garbage_bytes: r.u64()?,
         counted_from: r.u64()?,
         ..first
-    })
-}
-
-/// The fields of version 1, with which all versions begin.
-fn read_first(r: &mut Reader) -> Result<GroupRecord, Malformed> {
-    Ok(GroupRecord {
-        time: r.time()?,
-        last_bucket: r.u64()?,
-        next_garbage: r.u64()?,
-        first_garbage: r.u64()?,
-        outcomes_from: r.time()?,
-        completed_from: r.time()?,
-        ..GroupRecord::default()
     })
 }

@@ -1,7 +1,7 @@
 //! Rows of the further Raft groups: who keeps them, and which buckets they get.
 
-use super::{Record, read_nodes, write_nodes};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{Record, record};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use esker_types::{GroupId, NodeId};
 use std::fmt;
 use std::num::NonZeroU16;
@@ -20,6 +20,7 @@ pub enum GroupPhase {
     /// It lost a node before it opened. Its id is not used again.
     Abandoned,
 }
+wire! { enum GroupPhase { 0 => Founding, 1 => Growing, 2 => Open, 3 => Abandoned } }
 
 /// What group 0 knows of a further group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,6 +38,7 @@ pub struct GroupEntry {
     /// The voters that its leader last reported, sorted.
     pub voters: Vec<NodeId>,
 }
+record! { "group entry", GroupEntry { phase, is_reserved, epoch, wanted, holders, voters } }
 
 impl GroupEntry {
     /// No group is founded on a node that has so many further ones. With group 0, their heartbeats need no merging (scale 1).
@@ -58,40 +60,6 @@ impl GroupEntry {
         let mut contacts: Vec<NodeId> = self.wanted.iter().chain(others).copied().collect();
         contacts.sort_by_key(|node| !self.voters.contains(node));
         contacts
-    }
-}
-
-impl Record for GroupEntry {
-    const NAME: &'static str = "group entry";
-
-    fn write(&self, w: &mut Writer) {
-        let phase = match self.phase {
-            GroupPhase::Founding => 0,
-            GroupPhase::Growing => 1,
-            GroupPhase::Open => 2,
-            GroupPhase::Abandoned => 3,
-        };
-        w.u8(phase).flag(self.is_reserved).u64(self.epoch);
-        for nodes in [&self.wanted, &self.holders, &self.voters] {
-            write_nodes(w, nodes);
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(GroupEntry {
-            phase: match r.u8()? {
-                0 => GroupPhase::Founding,
-                1 => GroupPhase::Growing,
-                2 => GroupPhase::Open,
-                3 => GroupPhase::Abandoned,
-                _ => return Err(r.malformed()),
-            },
-            is_reserved: r.flag()?,
-            epoch: r.u64()?,
-            wanted: read_nodes(r)?,
-            holders: read_nodes(r)?,
-            voters: read_nodes(r)?,
-        })
     }
 }
 
@@ -152,15 +120,4 @@ pub struct Assignment {
     /// Whether the group was founded for this name.
     pub is_own: bool,
 }
-
-impl Record for Assignment {
-    const NAME: &'static str = "assignment";
-
-    fn write(&self, w: &mut Writer) {
-        w.u16(self.group.0).flag(self.is_own);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(Assignment { group: GroupId(r.u16()?), is_own: r.flag()? })
-    }
-}
+record! { "assignment", Assignment { group, is_own } }

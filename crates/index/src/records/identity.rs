@@ -1,7 +1,7 @@
 //! Rows of identities, and of the log by which others follow their changes.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::wire;
 use bytes::Bytes;
 
 /// How often identities were changed, and how far back the log of the changes reaches.
@@ -14,18 +14,7 @@ pub struct IdentitiesRecord {
     /// How many rows the log has.
     pub logged: u64,
 }
-
-impl Record for IdentitiesRecord {
-    const NAME: &'static str = "identities record";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.version).u64(self.logged_after).u64(self.logged);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(IdentitiesRecord { version: r.u64()?, logged_after: r.u64()?, logged: r.u64()? })
-    }
-}
+record! { "identities record", IdentitiesRecord { version, logged_after, logged } }
 
 /// One identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,18 +24,7 @@ pub struct IdentityRecord {
     /// As whoever set it wrote it.
     pub value: Bytes,
 }
-
-impl Record for IdentityRecord {
-    const NAME: &'static str = "identity";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.changed).bytes(&self.value);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(IdentityRecord { changed: r.u64()?, value: r.bytes()? })
-    }
-}
+record! { "identity", IdentityRecord { changed, value } }
 
 /// That an identity was changed or removed. Its value is in its own row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,15 +32,4 @@ pub struct IdentityChangeRecord {
     /// The identity's name.
     pub name: String,
 }
-
-impl Record for IdentityChangeRecord {
-    const NAME: &'static str = "change of an identity";
-
-    fn write(&self, w: &mut Writer) {
-        w.text(&self.name);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(IdentityChangeRecord { name: r.text()? })
-    }
-}
+record! { "change of an identity", IdentityChangeRecord { name } }

@@ -1,8 +1,7 @@
 //! Where an imported bucket came from.
 
-use super::Record;
-use super::undo::{read_sequence, write_sequence};
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::wire;
 use esker_types::{Sequence, Timestamp};
 
 /// What a bucket is imported from. A bucket that is created with one is filling (import 2).
@@ -13,18 +12,11 @@ pub struct Origin {
     /// When the bucket was created there.
     pub created: Timestamp,
 }
+wire! { Origin { source, created } }
 
 impl Origin {
     /// Longest source, in bytes.
     pub const SOURCE_BYTES_MAX: usize = 2 << 10;
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.text(&self.source).time(self.created);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<Origin, Malformed> {
-        Ok(Origin { source: r.text()?, created: r.time()? })
-    }
 }
 
 /// The import of a bucket. It has a row of its own, because every write rewrites the bucket's.
@@ -35,23 +27,11 @@ pub struct OriginRecord {
     /// A copy of [`BucketRecord::boundary`](super::BucketRecord::boundary), so that a repair needs only one of the two rows.
     pub boundary: Option<Sequence>,
 }
+record! { "origin of a bucket", OriginRecord { origin, boundary } }
 
 impl OriginRecord {
     /// Whether the import has yet to finish.
     pub fn is_filling(&self) -> bool {
         self.boundary.is_none()
-    }
-}
-
-impl Record for OriginRecord {
-    const NAME: &'static str = "origin of a bucket";
-
-    fn write(&self, w: &mut Writer) {
-        self.origin.write(w);
-        write_sequence(w, self.boundary);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(OriginRecord { origin: Origin::read(r)?, boundary: read_sequence(r)? })
     }
 }

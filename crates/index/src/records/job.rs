@@ -1,14 +1,14 @@
 //! Rows of jobs. The index keeps a job's state and progress; what its kind, parameters and cursor mean is up to the runner.
 
 use super::Record;
-use super::undo::{write_number, write_text};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, Timestamp};
 
 /// Identifies a job. Random, so that it reveals nothing about other jobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JobId(pub u32);
+wire! { JobId(number) }
 
 const RESTORED: &str = "The cluster was restored from a backup.";
 
@@ -26,23 +26,7 @@ pub struct JobSpec {
     /// Whose permissions it has; opaque to the index.
     pub creator: Bytes,
 }
-
-impl JobSpec {
-    pub(crate) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
-        write_number(w.text(&self.kind), self.bucket.map(|bucket| bucket.0));
-        w.text(&self.parameters).text(&self.owner).bytes(&self.creator)
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<JobSpec, Malformed> {
-        Ok(JobSpec {
-            kind: r.text()?,
-            bucket: r.option(Reader::u64)?.map(BucketId),
-            parameters: r.text()?,
-            owner: r.text()?,
-            creator: r.bytes()?,
-        })
-    }
-}
+wire! { JobSpec { kind, bucket, parameters, owner, creator } }
 
 /// The state of a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,33 +40,12 @@ pub enum JobState {
     /// It was cancelled.
     Cancelled,
 }
+wire! { enum JobState { 0 => Running, 1 => Paused(reason), 2 => Done, 3 => Cancelled } }
 
 impl JobState {
     /// Whether it will never change again.
     pub fn has_ended(&self) -> bool {
         matches!(self, JobState::Done | JobState::Cancelled)
-    }
-
-    pub(crate) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
-        match self {
-            JobState::Running => w.u8(0),
-            JobState::Paused(reason) => {
-                write_text(w.u8(1), reason.as_deref());
-                w
-            }
-            JobState::Done => w.u8(2),
-            JobState::Cancelled => w.u8(3),
-        }
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<JobState, Malformed> {
-        Ok(match r.u8()? {
-            0 => JobState::Running,
-            1 => JobState::Paused(r.option(Reader::text)?),
-            2 => JobState::Done,
-            3 => JobState::Cancelled,
-            _ => return Err(r.malformed()),
-        })
     }
 }
 
@@ -96,6 +59,7 @@ pub struct JobFailure {
     /// The first few of them.
     pub items: Vec<String>,
 }
+wire! { JobFailure { reason, count, items } }
 
 /// A job.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,6 +87,9 @@ pub struct JobRecord {
     /// Sealed keys that it needs, opaque to the index. Erased when the job ends (import 1).
     pub secret: Option<Bytes>,
 }
+wire! { base JobRecord {
+    id, spec, state, revision, created, updated, cursor, changed, failed, failures
+} without { secret } }
 
 impl JobRecord {
     /// Longest secret, in bytes.
@@ -191,38 +158,18 @@ impl Record for JobRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        self.state.write(self.spec.write(w.u32(self.id.0)));
-        w.u64(self.revision).time(self.created).time(self.updated).text(&self.cursor);
-        w.u64(self.changed).u64(self.failed).list(&self.failures, |w, failure| {
-            w.text(&failure.reason).u64(failure.count).list(&failure.items, |w, item| {
-                w.text(item);
-            });
-        });
+        self.write_base(w);
         if let Some(secret) = &self.secret {
             w.bytes(secret);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_old(r, 1)?;
+        let first = Self::read_base(r)?;
         Ok(JobRecord { secret: Some(r.bytes()?), ..first })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(JobRecord {
-            id: JobId(r.u32()?),
-            spec: JobSpec::read(r)?,
-            state: JobState::read(r)?,
-            revision: r.u64()?,
-            created: r.time()?,
-            updated: r.time()?,
-            cursor: r.text()?,
-            changed: r.u64()?,
-            failed: r.u64()?,
-            failures: r.list(|r| {
-                Ok(JobFailure { reason: r.text()?, count: r.u64()?, items: r.list(Reader::text)? })
-            })?,
-            secret: None,
-        })
+        Self::read_base(r)
     }
 }

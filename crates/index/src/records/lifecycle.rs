@@ -1,7 +1,7 @@
 //! Rows of walks: how far lifecycle rules were applied to a bucket, and when to begin again.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::wire;
 use esker_types::{Sequence, Timestamp};
 
 /// The last walk over all versions of a bucket that has lifecycle rules, finished or not.
@@ -20,28 +20,4 @@ pub struct LifecycleWalk {
     /// The key after which it goes on; none when it has seen all.
     pub position: Option<String>,
 }
-
-impl Record for LifecycleWalk {
-    const NAME: &'static str = "lifecycle walk";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.settings).time(self.began).u64(self.sequence.0).u64(self.versions);
-        w.option(self.next_due, |w, due| {
-            w.time(due);
-        });
-        w.option(self.position.as_ref(), |w, key| {
-            w.text(key);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(LifecycleWalk {
-            settings: r.u64()?,
-            began: r.time()?,
-            sequence: Sequence(r.u64()?),
-            versions: r.u64()?,
-            next_due: r.option(Reader::time)?,
-            position: r.option(Reader::text)?,
-        })
-    }
-}
+record! { "lifecycle walk", LifecycleWalk { settings, began, sequence, versions, next_due, position } }

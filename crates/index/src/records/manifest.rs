@@ -2,9 +2,9 @@
 
 use super::encryption::format_level;
 use super::{DataEncryption, Record};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use bytes::Bytes;
-use esker_types::{Checksum, DataId, Extent, FormatLevel};
+use esker_types::{Checksum, Extent, FormatLevel};
 
 /// Where a manifest's bytes are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +14,7 @@ pub enum ManifestBody {
     /// On storage nodes, in order.
     Extents(Vec<Extent>),
 }
+wire! { enum ManifestBody { 0 => Inline(bytes), 1 => Extents(extents) } }
 
 /// One part of a multipart object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,18 +26,7 @@ pub struct PartSummary {
     /// Its checksum, if the upload has an algorithm.
     pub checksum: Option<Checksum>,
 }
-
-impl PartSummary {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.u16(self.number).u64(self.size).option(self.checksum.as_ref(), |w, checksum| {
-            w.checksum(checksum);
-        });
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<PartSummary, Malformed> {
-        Ok(PartSummary { number: r.u16()?, size: r.u64()?, checksum: r.option(Reader::checksum)? })
-    }
-}
+wire! { PartSummary { number, size, checksum } }
 
 /// The data of one upload: what versions share and what is reference-counted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +38,7 @@ pub struct ManifestRecord {
     /// How its bytes are encrypted, if they are. Then lengths of extents are those of what is stored.
     pub encryption: Option<Box<DataEncryption>>,
 }
+wire! { base ManifestRecord { body, parts } without { encryption } }
 
 impl Record for ManifestRecord {
     const NAME: &'static str = "manifest";
@@ -58,35 +49,19 @@ impl Record for ManifestRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        match &self.body {
-            ManifestBody::Inline(bytes) => w.u8(0).bytes(bytes),
-            ManifestBody::Extents(extents) => w.u8(1).list(extents, |w, extent| {
-                w.raw(extent.data.as_bytes()).u64(extent.offset).u64(extent.length);
-            }),
-        };
-        w.list(&self.parts, |w, part| part.write(w));
+        self.write_base(w);
         if let Some(encryption) = &self.encryption {
-            encryption.write(w);
+            w.put(encryption);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let manifest = Self::read_old(r, 1)?;
-        Ok(ManifestRecord { encryption: Some(Box::new(DataEncryption::read(r)?)), ..manifest })
+        let manifest = Self::read_base(r)?;
+        Ok(ManifestRecord { encryption: Some(r.get()?), ..manifest })
     }
 
     /// The fields of version 1, with which version 2 begins.
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(ManifestRecord {
-            body: match r.u8()? {
-                0 => ManifestBody::Inline(r.bytes()?),
-                1 => ManifestBody::Extents(r.list(|r| {
-                    Ok(Extent { data: DataId::from_bytes(r.array()?), offset: r.u64()?, length: r.u64()? })
-                })?),
-                _ => return Err(r.malformed()),
-            },
-            parts: r.list(PartSummary::read)?,
-            encryption: None,
-        })
+        Self::read_base(r)
     }
 }

@@ -1,9 +1,7 @@
 //! The rows of a bucket that is or was a mirror (changes 15, 22, 24).
 
-use super::snapshot::write_time;
-use super::undo::{write_number, write_text};
-use super::{InitialSettings, MirrorWarnings, Record, read_initial_settings, write_initial_settings};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{InitialSettings, MirrorWarnings, Record, record};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp};
 
 /// Who changes a bucket's versions.
@@ -39,6 +37,7 @@ pub struct MirrorRecord {
     /// What operators must be told.
     pub warnings: MirrorWarnings,
 }
+wire! { base MirrorRecord { link, keeping, ancestors } without { warnings } }
 
 impl MirrorRecord {
     /// Most mirrors that follow a source in one group.
@@ -75,6 +74,7 @@ pub struct Keeping {
     /// When the bucket was promoted. It keeps removed versions for one more period, so that its earlier states stay whole.
     pub promoted: Option<Timestamp>,
 }
+wire! { Keeping { seconds, from, promoted } }
 
 impl Keeping {
     /// A period without an end.
@@ -101,6 +101,7 @@ pub struct MirrorSource {
     /// The mirror's reader of its feed. No other mirror has this name.
     pub reader: String,
 }
+wire! { MirrorSource { target, bucket, reader } }
 
 /// How far a mirror has come. Its position is the bucket's sequence with `mark`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,6 +131,10 @@ pub struct MirrorLink {
     /// Why its last step failed.
     pub error: Option<String>,
 }
+wire! { MirrorLink {
+    source, stage, mark, horizon, source_sequence, source_settings, successor, rate, claim, heartbeat,
+    is_paused, error
+} }
 
 impl MirrorLink {
     /// Longest error, in bytes.
@@ -169,6 +174,7 @@ pub enum MirrorStage {
     /// It can be read.
     Open,
 }
+wire! { enum MirrorStage { 0 => Copying(cursor), 1 => CatchingUp(opens_at), 2 => Open } }
 
 /// Where a copy continues. Its parts come in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -182,43 +188,12 @@ pub enum CopyCursor {
     /// The removals before this sequence, latest first, since the source forgets the oldest meanwhile.
     Removals(Sequence),
 }
-
-impl CopyCursor {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        match self {
-            CopyCursor::Versions(after) => {
-                w.u8(0).option(after.as_ref(), |w, (key, sequence)| _ = w.text(key.as_str()).u64(sequence.0))
-            }
-            CopyCursor::Seconds(before) => w.u8(1).u64(*before),
-            CopyCursor::Hours(from) => w.u8(2).u64(*from),
-            CopyCursor::Removals(before) => w.u8(3).u64(before.0),
-        };
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<CopyCursor, Malformed> {
-        Ok(match r.u8()? {
-            0 => CopyCursor::Versions(r.option(|r| Ok((read_key(r)?, Sequence(r.u64()?))))?),
-            1 => CopyCursor::Seconds(r.u64()?),
-            2 => CopyCursor::Hours(r.u64()?),
-            3 => CopyCursor::Removals(Sequence(r.u64()?)),
-            _ => return Err(r.malformed()),
-        })
-    }
-}
-
-impl MirrorSource {
-    pub(crate) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
-        w.text(&self.target).text(self.bucket.as_str()).text(&self.reader)
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<MirrorSource, Malformed> {
-        Ok(MirrorSource {
-            target: r.text()?,
-            bucket: BucketName::parse(&r.text()?).map_err(|_| r.malformed())?,
-            reader: r.text()?,
-        })
-    }
-}
+wire! { enum CopyCursor {
+    0 => Versions(after),
+    1 => Seconds(before),
+    2 => Hours(from),
+    3 => Removals(before),
+} }
 
 impl Record for MirrorRecord {
     const NAME: &'static str = "mirror";
@@ -230,88 +205,28 @@ impl Record for MirrorRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.option(self.link.as_ref(), |w, link| {
-            link.source.write(w);
-            match &link.stage {
-                MirrorStage::Copying(cursor) => cursor.write(w.u8(0)),
-                MirrorStage::CatchingUp(opens_at) => _ = w.u8(1).u64(opens_at.0),
-                MirrorStage::Open => _ = w.u8(2),
-            }
-            w.u64(link.mark).time(link.horizon).u64(link.source_sequence.0);
-            write_number(w, link.source_settings);
-            write_number(write_text(w, link.successor.as_deref()), link.rate);
-            write_text(w.u64(link.claim).u64(link.heartbeat).flag(link.is_paused), link.error.as_deref());
-        });
-        w.option(self.keeping, |w, it| _ = write_time(w.u32(it.seconds).u64(it.from.0), it.promoted));
-        write_ancestors(w, &self.ancestors);
+        self.write_base(w);
         if !self.warnings.is_empty() {
-            self.warnings.write(w);
+            w.put(&self.warnings);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_old(r, 1)?;
-        Ok(MirrorRecord { warnings: MirrorWarnings::read(r)?, ..first })
+        let first = Self::read_base(r)?;
+        Ok(MirrorRecord { warnings: r.get()?, ..first })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        let link = r.option(|r| {
-            Ok(MirrorLink {
-                source: MirrorSource::read(r)?,
-                stage: match r.u8()? {
-                    0 => MirrorStage::Copying(CopyCursor::read(r)?),
-                    1 => MirrorStage::CatchingUp(Sequence(r.u64()?)),
-                    2 => MirrorStage::Open,
-                    _ => return Err(r.malformed()),
-                },
-                mark: r.u64()?,
-                horizon: r.time()?,
-                source_sequence: Sequence(r.u64()?),
-                source_settings: r.option(Reader::u64)?,
-                successor: r.option(Reader::text)?,
-                rate: r.option(Reader::u64)?,
-                claim: r.u64()?,
-                heartbeat: r.u64()?,
-                is_paused: r.flag()?,
-                error: r.option(Reader::text)?,
-            })
-        })?;
-        let keeping = r.option(|r| {
-            Ok(Keeping { seconds: r.u32()?, from: Sequence(r.u64()?), promoted: r.option(Reader::time)? })
-        })?;
-        Ok(MirrorRecord { link, keeping, ancestors: read_ancestors(r)?, warnings: MirrorWarnings::default() })
+        Self::read_base(r)
     }
 }
 
 /// The settings of a mirror's source. They have no effect here (changes 24).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SourceSettings(pub InitialSettings);
+record! { "settings of a mirror's source", SourceSettings(settings) }
 
 impl SourceSettings {
     /// Most bytes of all values together.
     pub const BYTES_MAX: usize = 2 << 20;
-}
-
-impl Record for SourceSettings {
-    const NAME: &'static str = "settings of a mirror's source";
-
-    fn write(&self, w: &mut Writer) {
-        write_initial_settings(w, &self.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        read_initial_settings(r).map(SourceSettings)
-    }
-}
-
-pub(crate) fn write_ancestors(w: &mut Writer, ancestors: &[BucketId]) {
-    w.list(ancestors, |w, id| _ = w.u64(id.0));
-}
-
-pub(crate) fn read_ancestors(r: &mut Reader) -> Result<Vec<BucketId>, Malformed> {
-    r.list(|r| r.u64().map(BucketId))
-}
-
-pub(super) fn read_key(r: &mut Reader) -> Result<ObjectKey, Malformed> {
-    ObjectKey::parse(r.text()?).map_err(|_| r.malformed())
 }

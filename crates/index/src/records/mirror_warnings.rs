@@ -1,8 +1,7 @@
 //! What operators must be told about a bucket's part in mirroring, until it is resolved or they dismiss it (changes 24, 25).
 
 use super::MirrorSource;
-use super::undo::{write_number, write_text};
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use esker_types::Sequence;
 
 /// The standing warnings of a bucket. There are none below level 6.
@@ -15,6 +14,7 @@ pub struct MirrorWarnings {
     /// Its source's policy has Deny statements that no operator has acknowledged.
     pub has_new_denies: bool,
 }
+wire! { MirrorWarnings { former_source, promoted_mirror, has_new_denies } }
 
 /// The source that a forced promotion left behind.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +28,7 @@ pub struct FormerSource {
     /// What the checks have found.
     pub check: SourceCheck,
 }
+wire! { FormerSource { source, sequence, heartbeat, check } }
 
 /// What is known of a former source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,6 +40,7 @@ pub struct SourceCheck {
     /// Why the last check failed.
     pub error: Option<String>,
 }
+wire! { SourceCheck { must_notify, later_changes, error } }
 
 impl MirrorWarnings {
     /// Whether there are none.
@@ -49,40 +51,5 @@ impl MirrorWarnings {
     /// Whether a bucket of another cluster may be a second primary.
     pub fn is_split(&self) -> bool {
         self.former_source.is_some() || self.promoted_mirror.is_some()
-    }
-
-    pub(super) fn write(&self, w: &mut Writer) {
-        w.option(self.former_source.as_ref(), |w, former| {
-            former.check.write(former.source.write(w).u64(former.sequence.0).u64(former.heartbeat));
-        });
-        w.option(self.promoted_mirror.as_ref(), |w, (reader, sequence)| _ = w.text(reader).u64(sequence.0));
-        w.flag(self.has_new_denies);
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<MirrorWarnings, Malformed> {
-        let former_source = r.option(|r| {
-            Ok(FormerSource {
-                source: MirrorSource::read(r)?,
-                sequence: Sequence(r.u64()?),
-                heartbeat: r.u64()?,
-                check: SourceCheck::read(r)?,
-            })
-        })?;
-        let promoted_mirror = r.option(|r| Ok((r.text()?, Sequence(r.u64()?))))?;
-        Ok(MirrorWarnings { former_source, promoted_mirror, has_new_denies: r.flag()? })
-    }
-}
-
-impl SourceCheck {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        write_text(write_number(w.flag(self.must_notify), self.later_changes), self.error.as_deref());
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<SourceCheck, Malformed> {
-        Ok(SourceCheck {
-            must_notify: r.flag()?,
-            later_changes: r.option(Reader::u64)?,
-            error: r.option(Reader::text)?,
-        })
     }
 }

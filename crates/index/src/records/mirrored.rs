@@ -2,18 +2,14 @@
 //!
 //! They come from another cluster, so `apply` checks them like any client's input (changes 23).
 
-use super::mirror::{read_ancestors, read_key, write_ancestors};
-use super::undo::{read_sequence, write_sequence};
 use super::{
-    ChangeRecord, CopyCursor, ManifestBody, ManifestRecord, Position, Record, RemovalRecord, RemovedVersion,
-    TraceRecord, VersionRecord, read_bucket_lock, read_mfa_delete, read_versioning, versioning_number,
-    write_bucket_lock, write_mfa_delete,
+    AtLevelFive, ChangeRecord, CopyCursor, ManifestBody, ManifestRecord, Position, RemovalRecord,
+    RemovedVersion, TraceRecord, VersionRecord,
 };
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{encoding, wire};
 use bytes::Bytes;
 use esker_types::{
-    BucketId, BucketLock, Extent, FormatLevel, MfaDelete, ObjectKey, Sequence, Timestamp, UploadId,
-    VersioningState,
+    BucketId, BucketLock, Extent, MfaDelete, ObjectKey, Sequence, Timestamp, UploadId, VersioningState,
 };
 
 /// A source at one position, apart from its versions and its past.
@@ -36,6 +32,7 @@ pub struct SourceState {
     /// Its own id, and the others for which its SSE-C envelopes may be sealed.
     pub ancestors: Vec<BucketId>,
 }
+wire! { SourceState { position, date, versioning, mfa_delete, lock, boundary, history_days, ancestors } }
 
 /// A version with all that belongs to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +50,9 @@ pub struct MirroredVersion {
     /// The mirror's upload that holds the manifest's extents, one in each part.
     pub upload: Option<UploadId>,
 }
+wire! { MirroredVersion {
+    record as AtLevelFive, tags, acl, manifest as Option<AtLevelFive>, shares, upload
+} }
 
 impl MirroredVersion {
     /// The extents that must be fetched, unless they are shared.
@@ -87,6 +87,7 @@ pub struct MirroredChange {
     /// The version as it was added, if one was.
     pub version: Option<MirroredVersion>,
 }
+wire! { MirroredChange { record as AtLevelFive, version } }
 
 /// One row, or a few that belong together, of what a new mirror copies (changes 19).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +102,12 @@ pub enum CopiedItem {
     /// A removal with its sequence, what it removed, and the version that it made current.
     Removal(Sequence, RemovalRecord, RemovedVersion, Option<Sequence>),
 }
+wire! { enum CopiedItem {
+    0 => Version(key, sequence, version),
+    1 => Second(second, last),
+    2 => Hour(start, count),
+    3 => Removal(sequence, removal as AtLevelFive, was as Trace, then),
+} }
 
 impl CopiedItem {
     /// Where the copy continues after it.
@@ -127,115 +134,11 @@ pub enum CopyNext {
         exact: Option<(Sequence, Timestamp)>,
     },
 }
+wire! { enum CopyNext { 0 => More(cursor), 1 => End { opens_at, exact } } }
 
-/// Commands are written for readers of every level, which would drop the newer fields of a record.
-fn write_record<'w>(w: &'w mut Writer, record: &impl Record) -> &'w mut Writer {
-    w.bytes(&record.encode(FormatLevel::Five))
-}
-
-fn read_record<T: Record>(r: &mut Reader) -> Result<T, Malformed> {
-    T::decode(r.bytes()?)
-}
-
-impl SourceState {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        self.position.write(w);
-        w.time(self.date).u8(versioning_number(self.versioning)).option(self.mfa_delete, write_mfa_delete);
-        write_bucket_lock(w, self.lock);
-        write_ancestors(write_sequence(w, self.boundary).u16(self.history_days), &self.ancestors);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<SourceState, Malformed> {
-        Ok(SourceState {
-            position: Position::read(r)?,
-            date: r.time()?,
-            versioning: read_versioning(r)?,
-            mfa_delete: r.option(read_mfa_delete)?,
-            lock: read_bucket_lock(r)?,
-            boundary: read_sequence(r)?,
-            history_days: r.u16()?,
-            ancestors: read_ancestors(r)?,
-        })
-    }
-}
-
-impl MirroredVersion {
-    fn write(&self, w: &mut Writer) {
-        write_record(w, &self.record).pairs(&self.tags).option(self.acl.as_ref(), |w, acl| _ = w.bytes(acl));
-        w.option(self.manifest.as_ref(), |w, manifest| _ = write_record(w, manifest));
-        write_sequence(w, self.shares).option(self.upload, |w, upload| _ = w.raw(upload.as_bytes()));
-    }
-
-    fn read(r: &mut Reader) -> Result<MirroredVersion, Malformed> {
-        Ok(MirroredVersion {
-            record: read_record(r)?,
-            tags: r.pairs()?,
-            acl: r.option(Reader::bytes)?,
-            manifest: r.option(read_record)?,
-            shares: read_sequence(r)?,
-            upload: r.option(|r| r.array().map(UploadId::from_bytes))?,
-        })
-    }
-}
-
-impl MirroredChange {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        write_record(w, &self.record).option(self.version.as_ref(), |w, version| version.write(w));
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<MirroredChange, Malformed> {
-        Ok(MirroredChange { record: read_record(r)?, version: r.option(MirroredVersion::read)? })
-    }
-}
-
-impl CopiedItem {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        match self {
-            CopiedItem::Version(key, sequence, version) => {
-                version.write(w.u8(0).text(key.as_str()).u64(sequence.0));
-            }
-            CopiedItem::Second(second, last) => _ = w.u8(1).u64(*second).u64(last.0),
-            CopiedItem::Hour(start, count) => _ = w.u8(2).u64(*start).u64(*count),
-            CopiedItem::Removal(sequence, removal, was, then) => {
-                write_record(w.u8(3).u64(sequence.0), removal);
-                write_sequence(write_record(w, &TraceRecord::Was(was.clone())), *then);
-            }
-        }
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<CopiedItem, Malformed> {
-        Ok(match r.u8()? {
-            0 => CopiedItem::Version(read_key(r)?, Sequence(r.u64()?), MirroredVersion::read(r)?),
-            1 => CopiedItem::Second(r.u64()?, Sequence(r.u64()?)),
-            2 => CopiedItem::Hour(r.u64()?, r.u64()?),
-            3 => {
-                let (sequence, removal) = (Sequence(r.u64()?), read_record(r)?);
-                let TraceRecord::Was(was) = read_record(r)? else { return Err(r.malformed()) };
-                CopiedItem::Removal(sequence, removal, was, read_sequence(r)?)
-            }
-            _ => return Err(r.malformed()),
-        })
-    }
-}
-
-impl CopyNext {
-    pub(crate) fn write(&self, w: &mut Writer) {
-        match self {
-            CopyNext::More(cursor) => cursor.write(w.u8(0)),
-            CopyNext::End { opens_at, exact } => {
-                w.u8(1).u64(opens_at.0).option(*exact, |w, (from, since)| _ = w.u64(from.0).time(since));
-            }
-        }
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<CopyNext, Malformed> {
-        Ok(match r.u8()? {
-            0 => CopyNext::More(CopyCursor::read(r)?),
-            1 => CopyNext::End {
-                opens_at: Sequence(r.u64()?),
-                exact: r.option(|r| Ok((Sequence(r.u64()?), r.time()?)))?,
-            },
-            _ => return Err(r.malformed()),
-        })
-    }
+encoding! {
+    /// A removed version as the row of its trace holds it.
+    Trace for RemovedVersion:
+        |was, w| AtLevelFive::write(&TraceRecord::Was(was.clone()), w),
+        |r| if let TraceRecord::Was(was) = AtLevelFive::read(r)? { Ok(was) } else { Err(r.malformed()) }
 }

@@ -18,12 +18,12 @@ mod identity;
 mod import;
 mod job;
 mod lifecycle;
-mod lock;
 mod loss;
 mod manifest;
 mod mirror;
 mod mirror_warnings;
 mod mirrored;
+mod nested;
 mod past;
 mod replication;
 mod restored;
@@ -31,7 +31,7 @@ mod setting;
 mod snapshot;
 mod stripe;
 mod target;
-pub(crate) mod undo;
+mod undo;
 mod upload;
 mod usage;
 mod version;
@@ -76,26 +76,10 @@ pub use upload::{CompletedRecord, PartPage, PartRecord, UploadChecksum, UploadRe
 pub use usage::{AccountUsage, Amount, BucketUsage, BytesElsewhere, Usage, UsageHistory};
 pub use version::{ObjectRecord, VersionBody, VersionRecord};
 
-pub(crate) use attachments::{are_tags, is_acl};
-pub(crate) use bucket::{read_mfa_delete, read_versioning, versioning_number, write_mfa_delete};
-pub(crate) use cluster::{
-    node_state_number, read_fence, read_node_info, read_node_state, read_nodes, read_settings, write_fence,
-    write_node_info, write_nodes, write_settings,
-};
-pub(crate) use encryption::{read_envelope, write_envelope};
-pub(crate) use erasure::{
-    read_duration, read_erasure_mode, read_figures, write_duration, write_erasure_mode, write_figures,
-};
-pub(crate) use lock::{
-    read_bucket_lock, read_default_retention, read_legal_hold, read_retention, read_version_lock,
-    write_bucket_lock, write_default_retention, write_legal_hold, write_retention, write_version_lock,
-};
-pub(crate) use mirror::{read_ancestors, write_ancestors};
-pub(crate) use setting::{read_initial_settings, write_initial_settings};
-pub(crate) use snapshot::read_snapshot_name;
-pub(crate) use stripe::{code_bytes, read_blob, read_code, write_blob, write_code};
-pub(crate) use upload::{read_upload_checksum, write_upload_checksum};
-pub(crate) use version::{read_version_id, version_id, write_version_id};
+pub(crate) use attachments::{WithEncryption, are_tags, is_acl};
+pub(crate) use nested::{AtLevelFive, Bare};
+pub(crate) use stripe::code_bytes;
+pub(crate) use version::version_id;
 
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
@@ -138,3 +122,11 @@ pub trait Record: Sized {
         Ok(record)
     }
 }
+
+/// Implements [`Record`] for a type that has only one format version: its name in errors, then its fields as for `wire!`.
+macro_rules! record {
+    ($name:literal, $($shape:tt)+) => {
+        wire! { @shape [$crate::records::Record, write, read, const NAME: &'static str = $name;] $($shape)+ }
+    };
+}
+pub(crate) use record;

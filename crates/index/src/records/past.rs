@@ -1,9 +1,7 @@
 //! What is left of versions that were removed, so that the past stays what it was.
 
-use super::{
-    ObjectRecord, Record, VersionAccess, VersionBody, VersionRecord, read_version_id, write_version_id,
-};
-use crate::codec::{Malformed, Reader, Writer};
+use super::{ObjectRecord, Record, VersionAccess, VersionBody, VersionRecord, record};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use bytes::Bytes;
 use esker_types::{ETag, FormatLevel, Moment, Sequence, StorageClass, Timestamp, VersionId, VersionLock};
 
@@ -15,22 +13,11 @@ pub struct HistoryRecord {
     /// Whether its lifecycle rules are paused.
     pub is_lifecycle_paused: bool,
 }
+record! { "history settings", HistoryRecord { days, is_lifecycle_paused } }
 
 impl Default for HistoryRecord {
     fn default() -> HistoryRecord {
         HistoryRecord { days: 35, is_lifecycle_paused: false }
-    }
-}
-
-impl Record for HistoryRecord {
-    const NAME: &'static str = "history settings";
-
-    fn write(&self, w: &mut Writer) {
-        w.u16(self.days).flag(self.is_lifecycle_paused);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(HistoryRecord { days: r.u16()?, is_lifecycle_paused: r.flag()? })
     }
 }
 
@@ -46,6 +33,7 @@ pub struct PastRecord {
     /// None of them has a lower sequence.
     pub first_removal: Sequence,
 }
+record! { "past of a bucket", PastRecord { exact_from, exact_since, removals, first_removal } }
 
 impl PastRecord {
     /// Whether a moment is too early to be known exactly.
@@ -55,23 +43,6 @@ impl PastRecord {
             Moment::Sequence(sequence) => sequence < self.exact_from,
             Moment::Snapshot(_) => false,
         }
-    }
-}
-
-impl Record for PastRecord {
-    const NAME: &'static str = "past of a bucket";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.exact_from.0).time(self.exact_since).u64(self.removals).u64(self.first_removal.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(PastRecord {
-            exact_from: Sequence(r.u64()?),
-            exact_since: r.time()?,
-            removals: r.u64()?,
-            first_removal: Sequence(r.u64()?),
-        })
     }
 }
 
@@ -89,6 +60,7 @@ pub struct RemovedVersion {
     /// Its length in bytes and its entity tag. None: it was a delete marker.
     pub object: Option<(u64, ETag)>,
 }
+wire! { RemovedVersion { id, last_modified, removed, removed_at, object } }
 
 impl RemovedVersion {
     /// What is left of it, as a version. It has no data, no headers and no checksum.
@@ -121,41 +93,7 @@ pub enum TraceRecord {
     /// At the sequence of its removal, if it was current: the version that is current from there on.
     Then(Option<Sequence>),
 }
-
-impl Record for TraceRecord {
-    const NAME: &'static str = "trace of a removed version";
-
-    fn write(&self, w: &mut Writer) {
-        match self {
-            TraceRecord::Was(version) => {
-                write_version_id(w.u8(0), &version.id);
-                w.time(version.last_modified).u64(version.removed.0).time(version.removed_at);
-                w.option(version.object.as_ref(), |w, (size, etag)| {
-                    w.u64(*size).object_etag(etag);
-                });
-            }
-            TraceRecord::Then(current) => {
-                w.u8(1).option(*current, |w, current| {
-                    w.u64(current.0);
-                });
-            }
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(match r.u8()? {
-            0 => TraceRecord::Was(RemovedVersion {
-                id: read_version_id(r)?,
-                last_modified: r.time()?,
-                removed: Sequence(r.u64()?),
-                removed_at: r.time()?,
-                object: r.option(|r| Ok((r.u64()?, r.object_etag()?)))?,
-            }),
-            1 => TraceRecord::Then(r.option(|r| Ok(Sequence(r.u64()?)))?),
-            _ => return Err(r.malformed()),
-        })
-    }
-}
+record! { "trace of a removed version", enum TraceRecord { 0 => Was(version), 1 => Then(current) } }
 
 /// A removal that is to be forgotten in its turn.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -175,33 +113,25 @@ pub struct RemovalRecord {
     /// For how many days it is remembered: what the bucket said when it happened, so that no later setting erases it.
     pub days: u16,
 }
+wire! { base RemovalRecord { key, made, at, was_current, exact_from, exact_since } without { days } }
 
 impl Record for RemovalRecord {
     const NAME: &'static str = "removal";
     const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2, 2, 2];
 
     fn write(&self, w: &mut Writer) {
-        w.bytes(&self.key).u64(self.made.0).time(self.at).flag(self.was_current);
-        w.u64(self.exact_from.0).time(self.exact_since);
+        self.write_base(w);
         if w.level() >= FormatLevel::Four {
             w.u16(self.days);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let old = RemovalRecord::read_old(r, 1)?;
+        let old = Self::read_base(r)?;
         Ok(RemovalRecord { days: r.u16()?, ..old })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(RemovalRecord {
-            days: HistoryRecord::default().days,
-            key: r.bytes()?,
-            made: Sequence(r.u64()?),
-            at: r.time()?,
-            was_current: r.flag()?,
-            exact_from: Sequence(r.u64()?),
-            exact_since: r.time()?,
-        })
+        Ok(RemovalRecord { days: HistoryRecord::default().days, ..Self::read_base(r)? })
     }
 }

@@ -1,6 +1,6 @@
 //! What a delivery that replicates objects knows beyond its position (changes 29 to 31).
 
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::wire;
 use esker_types::{Sequence, Timestamp};
 
 /// The progress of the replication of one bucket to one destination. A success writes nothing here.
@@ -23,6 +23,9 @@ pub struct ReplicationProgress {
     /// The versions that could not be sent.
     pub failures: Failures,
 }
+wire! { ReplicationProgress {
+    exact_from, is_scan_owed, doubts, cursor, unsettled, stuck, skipped, failures
+} }
 
 /// A request had an unknown outcome, so it may yet land after its successor (changes 30).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +35,7 @@ pub struct Doubt {
     /// No such request was sent later than this.
     pub at: Timestamp,
 }
+wire! { Doubt { after, at } }
 
 /// The versions that a replication had to leave, in bounded space.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,6 +47,7 @@ pub struct Failures {
     /// The latest ones.
     pub examples: Vec<Failure>,
 }
+wire! { Failures { ranges, count, examples } }
 
 /// A version that could not be sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +59,7 @@ pub struct Failure {
     /// Why. Empty if it is not meant as an example.
     pub reason: String,
 }
+wire! { Failure { sequence, key, reason } }
 
 impl ReplicationProgress {
     /// Longest cursor, in bytes.
@@ -89,35 +95,6 @@ impl ReplicationProgress {
         if !std::mem::take(&mut self.is_scan_owed) && !self.doubts.is_empty() {
             self.doubts.remove(0);
         }
-    }
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.u64(self.exact_from.0).flag(self.is_scan_owed);
-        w.list(&self.doubts, |w, doubt| _ = w.u64(doubt.after.0).time(doubt.at));
-        w.option(self.cursor.as_ref(), |w, cursor| _ = w.text(cursor));
-        for sequence in [self.unsettled, self.stuck, self.skipped] {
-            w.option(sequence, |w, sequence| _ = w.u64(sequence.0));
-        }
-        let Failures { ranges, count, examples } = &self.failures;
-        w.list(ranges, |w, (first, last)| _ = w.u64(first.0).u64(last.0));
-        w.u64(*count).list(examples, |w, failure| failure.write(w));
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<ReplicationProgress, Malformed> {
-        Ok(ReplicationProgress {
-            exact_from: Sequence(r.u64()?),
-            is_scan_owed: r.flag()?,
-            doubts: r.list(|r| Ok(Doubt { after: Sequence(r.u64()?), at: r.time()? }))?,
-            cursor: r.option(Reader::text)?,
-            unsettled: r.option(Reader::u64)?.map(Sequence),
-            stuck: r.option(Reader::u64)?.map(Sequence),
-            skipped: r.option(Reader::u64)?.map(Sequence),
-            failures: Failures {
-                ranges: r.list(|r| Ok((Sequence(r.u64()?), Sequence(r.u64()?))))?,
-                count: r.u64()?,
-                examples: r.list(Failure::read)?,
-            },
-        })
     }
 }
 
@@ -156,13 +133,5 @@ impl Failure {
 
     pub(crate) fn is_bounded(&self) -> bool {
         self.key.len().max(self.reason.len()) <= Failure::TEXT_BYTES_MAX
-    }
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.u64(self.sequence.0).text(&self.key).text(&self.reason);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<Failure, Malformed> {
-        Ok(Failure { sequence: Sequence(r.u64()?), key: r.text()?, reason: r.text()? })
     }
 }

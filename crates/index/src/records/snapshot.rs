@@ -1,9 +1,8 @@
 //! Snapshots, their schedules, and the removed versions that are kept for them.
 
-use super::undo::write_text;
-use super::{Amount, Record, RemovedVersion, VersionRecord};
+use super::{Amount, AtLevelFive, Record, RemovedVersion, VersionRecord, record};
 use crate::clock::is_far_ahead;
-use crate::codec::{Malformed, Reader, Writer};
+use crate::codec::{Malformed, Reader, Writer, wire};
 use bytes::Bytes;
 use esker_types::{FormatLevel, Sequence, SnapshotName, Timestamp};
 
@@ -23,6 +22,7 @@ pub struct SnapshotRecord {
     /// The schedule that took it.
     pub schedule: Option<SnapshotName>,
 }
+record! { "snapshot", SnapshotRecord { sequence, taken, author, expires, locked_until, schedule } }
 
 impl SnapshotRecord {
     /// Most snapshots of a bucket, counting one for each fork that is filling from it.
@@ -31,27 +31,6 @@ impl SnapshotRecord {
     /// Whether its lock binds at this time.
     pub fn is_locked(&self, now: Timestamp) -> bool {
         self.locked_until.is_some_and(|until| until > now)
-    }
-}
-
-impl Record for SnapshotRecord {
-    const NAME: &'static str = "snapshot";
-
-    fn write(&self, w: &mut Writer) {
-        write_text(w.u64(self.sequence.0).time(self.taken), self.author.as_deref());
-        write_time(write_time(w, self.expires), self.locked_until);
-        w.option(self.schedule, |w, name| _ = w.text(name.as_str()));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(SnapshotRecord {
-            sequence: Sequence(r.u64()?),
-            taken: r.time()?,
-            author: r.option(Reader::text)?,
-            expires: r.option(Reader::time)?,
-            locked_until: r.option(Reader::time)?,
-            schedule: r.option(read_snapshot_name)?,
-        })
     }
 }
 
@@ -65,6 +44,7 @@ pub struct Schedule {
     /// For how long each is locked.
     pub lock_seconds: Option<u32>,
 }
+wire! { Schedule { every_seconds, count, lock_seconds } }
 
 impl Schedule {
     /// Most schedules of a bucket.
@@ -82,14 +62,6 @@ impl Schedule {
         let past_start = now.seconds() % u64::from(self.every_seconds.max(1));
         Timestamp::from_millis((now.seconds() - past_start) * 1000)
     }
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.u32(self.every_seconds).u16(self.count).option(self.lock_seconds, |w, seconds| _ = w.u32(seconds));
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<Schedule, Malformed> {
-        Ok(Schedule { every_seconds: r.u32()?, count: r.u16()?, lock_seconds: r.option(Reader::u32)? })
-    }
 }
 
 /// A schedule, and how far it has come.
@@ -106,6 +78,7 @@ pub struct ScheduleRecord {
     /// Whether it takes and drops nothing, as after a restore or a repair, until it is set again.
     pub is_paused: bool,
 }
+record! { "schedule of snapshots", ScheduleRecord { schedule, author, since, last_slot, is_paused } }
 
 impl ScheduleRecord {
     /// The current slot, if that has no snapshot yet. A slot that a wrong clock served does not count.
@@ -118,25 +91,6 @@ impl ScheduleRecord {
     pub fn due_at(&self) -> Timestamp {
         let every_millis = u64::from(self.schedule.every_seconds) * 1000;
         self.schedule.slot(self.last_slot).plus_millis(every_millis).max(self.since)
-    }
-}
-
-impl Record for ScheduleRecord {
-    const NAME: &'static str = "schedule of snapshots";
-
-    fn write(&self, w: &mut Writer) {
-        self.schedule.write(w);
-        write_text(w, self.author.as_deref()).time(self.since).time(self.last_slot).flag(self.is_paused);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ScheduleRecord {
-            schedule: Schedule::read(r)?,
-            author: r.option(Reader::text)?,
-            since: r.time()?,
-            last_slot: r.time()?,
-            is_paused: r.flag()?,
-        })
     }
 }
 
@@ -154,6 +108,7 @@ pub struct SnapshotSummary {
     /// No kept version was removed after this.
     pub last_kept: Sequence,
 }
+wire! { SnapshotSummary { pins, newest, kept, examined, last_kept } }
 
 impl SnapshotSummary {
     /// Whether the version that this sequence made is kept when it is removed (snapshots 7).
@@ -171,21 +126,6 @@ impl SnapshotSummary {
         if self.pins == 0 && self.kept.count == 0 {
             *self = SnapshotSummary::default();
         }
-    }
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.u16(self.pins).u64(self.newest.0).u64(self.kept.count).u64(self.kept.bytes);
-        w.u64(self.examined.0).u64(self.last_kept.0);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<SnapshotSummary, Malformed> {
-        Ok(SnapshotSummary {
-            pins: r.u16()?,
-            newest: Sequence(r.u64()?),
-            kept: Amount { count: r.u64()?, bytes: r.u64()? },
-            examined: Sequence(r.u64()?),
-            last_kept: Sequence(r.u64()?),
-        })
     }
 }
 
@@ -205,6 +145,9 @@ pub struct KeptRecord {
     /// Whether only what a trace has is left of it (snapshots 11).
     pub is_erased: bool,
 }
+wire! { base KeptRecord {
+    version as AtLevelFive, tags, removed, removed_at, is_erased
+} without { foreign_acl } }
 
 impl KeptRecord {
     /// The bytes that it counts for.
@@ -250,34 +193,18 @@ impl Record for KeptRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.bytes(&self.version.encode(FormatLevel::Five)).pairs(&self.tags);
-        w.u64(self.removed.0).time(self.removed_at).flag(self.is_erased);
+        self.write_base(w);
         if let Some(acl) = &self.foreign_acl {
             w.bytes(acl);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_old(r, 1)?;
+        let first = Self::read_base(r)?;
         Ok(KeptRecord { foreign_acl: Some(r.bytes()?), ..first })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(KeptRecord {
-            version: VersionRecord::decode(r.bytes()?)?,
-            tags: r.pairs()?,
-            removed: Sequence(r.u64()?),
-            removed_at: r.time()?,
-            is_erased: r.flag()?,
-            foreign_acl: None,
-        })
+        Self::read_base(r)
     }
-}
-
-pub(crate) fn write_time(w: &mut Writer, time: Option<Timestamp>) -> &mut Writer {
-    w.option(time, |w, time| _ = w.time(time))
-}
-
-pub(crate) fn read_snapshot_name(r: &mut Reader) -> Result<SnapshotName, Malformed> {
-    SnapshotName::parse(&r.text()?).map_err(|_| r.malformed())
 }

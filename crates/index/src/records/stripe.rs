@@ -1,7 +1,7 @@
 //! Rows of stripes, and their counters (erasure 9).
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::wire;
 use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, NodeId};
 use std::collections::BTreeSet;
 
@@ -13,6 +13,7 @@ pub struct ShardRef {
     /// Its id, made by [`DataId::shard`].
     pub data: DataId,
 }
+wire! { ShardRef { node, data } }
 
 impl ShardRef {
     /// The blob that the node stores it as.
@@ -33,6 +34,7 @@ pub struct StripeRecord {
     /// Its shards, by number.
     pub shards: Vec<ShardRef>,
 }
+record! { "stripe", StripeRecord { length, code, digest, shards } }
 
 impl StripeRecord {
     /// The length of each shard in bytes, without its trailer (erasure 5).
@@ -65,26 +67,6 @@ impl StripeRecord {
     }
 }
 
-impl Record for StripeRecord {
-    const NAME: &'static str = "stripe";
-
-    fn write(&self, w: &mut Writer) {
-        write_code(w.u64(self.length), self.code).raw(&self.digest).list(&self.shards, |w, shard| {
-            w.u64(shard.node.0).raw(shard.data.as_bytes());
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(StripeRecord {
-            length: r.u64()?,
-            code: read_code(r)?,
-            digest: r.array()?,
-            shards: r
-                .list(|r| Ok(ShardRef { node: NodeId(r.u64()?), data: DataId::from_bytes(r.array()?) }))?,
-        })
-    }
-}
-
 /// The shards of a node and their payload, or the stripes of a code and their blobs' bytes. Zero has no row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
@@ -93,6 +75,7 @@ pub struct Tally {
     /// Their total length.
     pub bytes: u64,
 }
+record! { "count of shards or stripes", Tally { count, bytes } }
 
 impl Tally {
     pub(crate) fn add(&mut self, bytes: u64) {
@@ -105,35 +88,11 @@ impl Tally {
     }
 }
 
-impl Record for Tally {
-    const NAME: &'static str = "count of shards or stripes";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.count).u64(self.bytes);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(Tally { count: r.u64()?, bytes: r.u64()? })
-    }
-}
-
 /// k and m.
 pub(crate) fn code_bytes(code: Code) -> [u8; 2] {
     [code.data(), code.parity()].map(|shards| u8::try_from(shards).expect("a code has at most 16 shards"))
 }
 
-pub(crate) fn write_code(w: &mut Writer, code: Code) -> &mut Writer {
-    w.raw(&code_bytes(code))
-}
-
-pub(crate) fn read_code(r: &mut Reader) -> Result<Code, Malformed> {
-    Code::new(r.u8()?.into(), r.u8()?.into()).map_err(|_| r.malformed())
-}
-
-pub(crate) fn write_blob(w: &mut Writer, blob: BlobId) {
-    w.raw(blob.data.as_bytes()).u32(blob.chunk);
-}
-
-pub(crate) fn read_blob(r: &mut Reader) -> Result<BlobId, Malformed> {
-    Ok(BlobId { data: DataId::from_bytes(r.array()?), chunk: r.u32()? })
+wire! {
+    Code: |code, w| w.raw(&code_bytes(*code)), |r| Code::new(r.u8()?.into(), r.u8()?.into()).map_err(|_| r.malformed());
 }

@@ -1,7 +1,7 @@
 //! The targets of notifications: external addresses, and built-in queues with their messages (changes 11–13).
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::{Bare, record};
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::Timestamp;
 
@@ -15,6 +15,7 @@ pub struct TargetRecord {
     /// What it is.
     pub kind: TargetKind,
 }
+record! { "target", TargetRecord { created, modified, kind } }
 
 /// Where a target's events go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +25,7 @@ pub enum TargetKind {
     /// Into rows of this group.
     Queue(QueueRecord),
 }
+wire! { enum TargetKind { 0 => External(external), 1 => Queue(queue as Bare) } }
 
 /// A webhook or a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +37,7 @@ pub struct ExternalTarget {
     /// The CAs to trust, in PEM.
     pub ca: Option<String>,
 }
+wire! { ExternalTarget { url, secret, ca } }
 
 /// A built-in queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +55,7 @@ pub struct QueueRecord {
     /// The same bound for the order in which messages become visible.
     pub first_visible: (Timestamp, u64),
 }
+record! { "queue", QueueRecord { id, attributes, messages, next, oldest, first_visible } }
 
 /// The settings of a queue, named as in SQS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +67,7 @@ pub struct QueueAttributes {
     /// `ReceiveMessageWaitTimeSeconds`.
     pub wait_seconds: u32,
 }
+wire! { QueueAttributes { visibility_seconds, retention_seconds, wait_seconds } }
 
 /// A message of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,6 +83,7 @@ pub struct MessageRecord {
     /// When it was first received.
     pub first_received: Option<Timestamp>,
 }
+record! { "message", MessageRecord { body, sent, visible_at, receives, first_received } }
 
 /// One receipt of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +95,7 @@ pub struct Receipt {
     /// How often it had been received, this time included.
     pub receives: u32,
 }
+wire! { Receipt { queue, number, receives } }
 
 impl TargetRecord {
     /// Longest id, in bytes.
@@ -132,15 +139,6 @@ impl ExternalTarget {
             && self.secret.as_ref().is_none_or(|secret| secret.len() <= ExternalTarget::SECRET_BYTES_MAX)
             && self.ca.as_ref().is_none_or(|ca| ca.len() <= ExternalTarget::CA_BYTES_MAX)
     }
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.text(&self.url).option(self.secret.as_ref(), |w, secret| _ = w.bytes(secret));
-        w.option(self.ca.as_ref(), |w, ca| _ = w.text(ca));
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<ExternalTarget, Malformed> {
-        Ok(ExternalTarget { url: r.text()?, secret: r.option(Reader::bytes)?, ca: r.option(Reader::text)? })
-    }
 }
 
 impl QueueRecord {
@@ -176,18 +174,6 @@ impl QueueAttributes {
                 || self.retention_seconds == QueueAttributes::RESTORED_RETENTION_SECONDS)
             && self.wait_seconds <= 20
     }
-
-    pub(crate) fn write(self, w: &mut Writer) {
-        w.u32(self.visibility_seconds).u32(self.retention_seconds).u32(self.wait_seconds);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<QueueAttributes, Malformed> {
-        Ok(QueueAttributes {
-            visibility_seconds: r.u32()?,
-            retention_seconds: r.u32()?,
-            wait_seconds: r.u32()?,
-        })
-    }
 }
 
 impl Default for QueueAttributes {
@@ -199,78 +185,4 @@ impl Default for QueueAttributes {
 impl MessageRecord {
     /// Longest body, in bytes.
     pub const BODY_BYTES_MAX: usize = 16 << 10;
-}
-
-impl Receipt {
-    pub(crate) fn write(self, w: &mut Writer) {
-        w.u64(self.queue).u64(self.number).u32(self.receives);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<Receipt, Malformed> {
-        Ok(Receipt { queue: r.u64()?, number: r.u64()?, receives: r.u32()? })
-    }
-}
-
-impl Record for TargetRecord {
-    const NAME: &'static str = "target";
-
-    fn write(&self, w: &mut Writer) {
-        w.time(self.created).time(self.modified);
-        match &self.kind {
-            TargetKind::External(external) => external.write(w.u8(0)),
-            TargetKind::Queue(queue) => queue.write(w.u8(1)),
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(TargetRecord {
-            created: r.time()?,
-            modified: r.time()?,
-            kind: match r.u8()? {
-                0 => TargetKind::External(ExternalTarget::read(r)?),
-                1 => TargetKind::Queue(QueueRecord::read(r)?),
-                _ => return Err(r.malformed()),
-            },
-        })
-    }
-}
-
-impl Record for QueueRecord {
-    const NAME: &'static str = "queue";
-
-    fn write(&self, w: &mut Writer) {
-        self.attributes.write(w.u64(self.id));
-        w.u64(self.messages).u64(self.next).time(self.oldest.0).u64(self.oldest.1);
-        w.time(self.first_visible.0).u64(self.first_visible.1);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(QueueRecord {
-            id: r.u64()?,
-            attributes: QueueAttributes::read(r)?,
-            messages: r.u64()?,
-            next: r.u64()?,
-            oldest: (r.time()?, r.u64()?),
-            first_visible: (r.time()?, r.u64()?),
-        })
-    }
-}
-
-impl Record for MessageRecord {
-    const NAME: &'static str = "message";
-
-    fn write(&self, w: &mut Writer) {
-        w.bytes(&self.body).time(self.sent).time(self.visible_at).u32(self.receives);
-        w.option(self.first_received, |w, time| _ = w.time(time));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(MessageRecord {
-            body: r.bytes()?,
-            sent: r.time()?,
-            visible_at: r.time()?,
-            receives: r.u32()?,
-            first_received: r.option(Reader::time)?,
-        })
-    }
 }

@@ -1,7 +1,7 @@
 //! Undo jobs, and their journals (undo 14).
 
-use super::{Record, read_snapshot_name};
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::{Wire, encoding, wire};
 use bytes::Bytes;
 use esker_types::{Moment, ObjectKey, Sequence, Timestamp};
 
@@ -20,6 +20,7 @@ pub enum UndoGoal {
         base: Sequence,
     },
 }
+wire! { enum UndoGoal { 0 => Exact(sequence), 1 => Incomplete(moment), 2 => Reverse { job, base } } }
 
 /// What a job was asked to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +37,7 @@ pub struct UndoSpec {
     /// first.
     pub creator: Bytes,
 }
+wire! { UndoSpec { prefix, goal, base, planned, creator } }
 
 /// Where a job is in its life.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +53,7 @@ pub enum UndoState {
     /// It made room for newer jobs, and only part of its journal is left to be deleted.
     Forgotten,
 }
+wire! { enum UndoState { 0 => Running, 1 => Paused(reason), 2 => Done, 3 => Cancelled, 4 => Forgotten } }
 
 /// What an undo does about a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +70,10 @@ pub enum UndoEffect {
     Changed = 4,
     /// It stays, because the job's creator may not change it.
     Denied = 5,
+}
+wire! {
+    UndoEffect: |value, w| w.u8(*value as u8),
+        |r| UndoEffect::ALL.get(usize::from(r.u8()?)).copied().ok_or(r.malformed());
 }
 
 /// An undo job.
@@ -89,10 +96,12 @@ pub struct UndoJob {
     /// How many keys had each effect, in the order of [`UndoEffect::ALL`].
     pub counts: [u64; 6],
 }
+record! { "undo job", UndoJob { id, spec, state, revision, created, updated, position, counts as Counts } }
 
 /// What one batch of a job did, keys ascending.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JournalPage(pub Vec<JournalEntry>);
+record! { "journal of an undo job", JournalPage(entries) }
 
 /// What a job did about a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,44 +115,7 @@ pub struct JournalEntry {
     /// The version that the job added.
     pub added: Option<Sequence>,
 }
-
-pub(crate) fn write_sequence(w: &mut Writer, sequence: Option<Sequence>) -> &mut Writer {
-    write_number(w, sequence.map(|sequence| sequence.0))
-}
-
-pub(crate) fn read_sequence(r: &mut Reader) -> Result<Option<Sequence>, Malformed> {
-    r.option(|r| r.u64().map(Sequence))
-}
-
-pub(crate) fn write_number(w: &mut Writer, number: Option<u64>) -> &mut Writer {
-    w.option(number, |w, number| {
-        w.u64(number);
-    })
-}
-
-pub(crate) fn write_text<'w>(w: &'w mut Writer, text: Option<&str>) -> &'w mut Writer {
-    w.option(text, |w, text| {
-        w.text(text);
-    })
-}
-
-pub(crate) fn write_moment(w: &mut Writer, moment: Moment) -> &mut Writer {
-    match moment {
-        Moment::Second(second) => w.u8(0).u64(second),
-        Moment::Sequence(sequence) => w.u8(1).u64(sequence.0),
-        // The other queries about the past have 2 to 6 in this place.
-        Moment::Snapshot(name) => w.u8(7).text(name.as_str()),
-    }
-}
-
-pub(crate) fn read_moment(r: &mut Reader) -> Result<Moment, Malformed> {
-    match r.u8()? {
-        0 => Ok(Moment::Second(r.u64()?)),
-        1 => Ok(Moment::Sequence(Sequence(r.u64()?))),
-        7 => read_snapshot_name(r).map(Moment::Snapshot),
-        _ => Err(r.malformed()),
-    }
-}
+wire! { JournalEntry { key, effect, replaced, added } }
 
 impl UndoGoal {
     /// The moment whose versions come back.
@@ -171,58 +143,12 @@ impl UndoSpec {
         let end = self.creator.iter().position(|byte| *byte == b'\n');
         &self.creator[..end.unwrap_or(0)]
     }
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        w.text(&self.prefix);
-        match self.goal {
-            UndoGoal::Exact(sequence) => w.u8(0).u64(sequence.0),
-            UndoGoal::Incomplete(moment) => write_moment(w.u8(1), moment),
-            UndoGoal::Reverse { job, base } => w.u8(2).u64(job).u64(base.0),
-        };
-        write_number(w.u64(self.base.0), self.planned).bytes(&self.creator);
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<UndoSpec, Malformed> {
-        Ok(UndoSpec {
-            prefix: r.text()?,
-            goal: match r.u8()? {
-                0 => UndoGoal::Exact(Sequence(r.u64()?)),
-                1 => UndoGoal::Incomplete(read_moment(r)?),
-                2 => UndoGoal::Reverse { job: r.u64()?, base: Sequence(r.u64()?) },
-                _ => return Err(r.malformed()),
-            },
-            base: Sequence(r.u64()?),
-            planned: r.option(Reader::u64)?,
-            creator: r.bytes()?,
-        })
-    }
 }
 
 impl UndoState {
     /// Whether the job will never change a key again.
     pub fn has_ended(&self) -> bool {
         !matches!(self, UndoState::Running | UndoState::Paused(_))
-    }
-
-    pub(crate) fn write(&self, w: &mut Writer) {
-        match self {
-            UndoState::Running => w.u8(0),
-            UndoState::Paused(reason) => write_text(w.u8(1), reason.as_deref()),
-            UndoState::Done => w.u8(2),
-            UndoState::Cancelled => w.u8(3),
-            UndoState::Forgotten => w.u8(4),
-        };
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<UndoState, Malformed> {
-        Ok(match r.u8()? {
-            0 => UndoState::Running,
-            1 => UndoState::Paused(r.option(Reader::text)?),
-            2 => UndoState::Done,
-            3 => UndoState::Cancelled,
-            4 => UndoState::Forgotten,
-            _ => return Err(r.malformed()),
-        })
     }
 }
 
@@ -234,10 +160,6 @@ impl UndoEffect {
     /// Whether the key gets a new version.
     pub fn adds_version(self) -> bool {
         matches!(self, Self::Restored | Self::Returned | Self::Deleted)
-    }
-
-    pub(crate) fn read(r: &mut Reader) -> Result<UndoEffect, Malformed> {
-        UndoEffect::ALL.get(usize::from(r.u8()?)).copied().ok_or(r.malformed())
     }
 }
 
@@ -264,51 +186,9 @@ impl UndoJob {
     }
 }
 
-impl Record for UndoJob {
-    const NAME: &'static str = "undo job";
-
-    fn write(&self, w: &mut Writer) {
-        self.spec.write(w.u64(self.id));
-        self.state.write(w);
-        write_text(w.u64(self.revision).time(self.created).time(self.updated), self.position.as_deref());
-        for count in self.counts {
-            w.u64(count);
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(UndoJob {
-            id: r.u64()?,
-            spec: UndoSpec::read(r)?,
-            state: UndoState::read(r)?,
-            revision: r.u64()?,
-            created: r.time()?,
-            updated: r.time()?,
-            position: r.option(Reader::text)?,
-            counts: [r.u64()?, r.u64()?, r.u64()?, r.u64()?, r.u64()?, r.u64()?],
-        })
-    }
-}
-
-impl Record for JournalPage {
-    const NAME: &'static str = "journal of an undo job";
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.0, |w, entry| {
-            write_sequence(w.text(entry.key.as_str()).u8(entry.effect as u8), entry.replaced);
-            write_sequence(w, entry.added);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let entries = r.list(|r| {
-            Ok(JournalEntry {
-                key: ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?,
-                effect: UndoEffect::read(r)?,
-                replaced: read_sequence(r)?,
-                added: read_sequence(r)?,
-            })
-        });
-        entries.map(JournalPage)
-    }
+encoding! {
+    /// One number for each effect, without a length.
+    Counts for [u64; 6]:
+        |counts, w| counts.iter().for_each(|count| count.write_to(w)),
+        |r| Ok([r.u64()?, r.u64()?, r.u64()?, r.u64()?, r.u64()?, r.u64()?])
 }

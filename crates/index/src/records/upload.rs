@@ -1,8 +1,8 @@
 //! Rows of multipart uploads, their parts, and uploads that were completed.
 
-use super::encryption::{format_level, read_salt, write_salt};
-use super::{Attachments, Encryption, Record};
-use crate::codec::{Malformed, Reader, Writer};
+use super::encryption::format_level;
+use super::{Attachments, Bare, Record};
+use crate::codec::{Checksums, Fingerprint, Malformed, Reader, Writer, wire};
 use crate::outcome::OutcomeRecord;
 use esker_seal::{Salt, sealed_length};
 use esker_types::{
@@ -17,6 +17,7 @@ pub struct UploadChecksum {
     /// What the object's value is computed over.
     pub kind: ChecksumType,
 }
+wire! { UploadChecksum { algorithm, kind } }
 
 /// A multipart upload in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +34,7 @@ pub struct UploadRecord {
     /// None: it began below level 5, so they are unknown.
     pub condition_headers: Option<Vec<(String, String)>>,
 }
+wire! { base UploadRecord { initiated, headers, checksum } without { attachments, condition_headers } }
 
 impl UploadRecord {
     /// The part of it that access decisions use, and so no encryption key. None if its values are unknown.
@@ -66,19 +68,14 @@ impl Record for UploadRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.time(self.initiated).pairs(&self.headers);
-        write_upload_checksum(w, self.checksum);
+        self.write_base(w);
         if w.level() > FormatLevel::Two {
-            self.attachments.write(w);
+            w.put(&self.attachments);
         }
         if w.level() >= FormatLevel::Five {
-            w.option(self.attachments.encryption.as_deref(), |w, encryption| encryption.write(w));
-            w.storage_class(self.attachments.storage_class).option(
-                self.condition_headers.as_ref(),
-                |w, headers| {
-                    w.pairs(headers);
-                },
-            );
+            w.put(&self.attachments.encryption)
+                .put(&self.attachments.storage_class)
+                .put(&self.condition_headers);
         } else {
             self.attachments.write_encryption(w);
         }
@@ -86,47 +83,23 @@ impl Record for UploadRecord {
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let mut upload = Self::read_old(r, 2)?;
-        upload.attachments.encryption = r.option(Encryption::read)?.map(Box::new);
-        upload.attachments.storage_class = r.storage_class()?;
-        upload.condition_headers = r.option(Reader::pairs)?;
+        upload.attachments.encryption = r.get()?;
+        upload.attachments.storage_class = r.get()?;
+        upload.condition_headers = r.get()?;
         // Otherwise it would have two encodings.
         if upload.needs_level_five() { Ok(upload) } else { Err(r.malformed()) }
     }
 
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
-        let mut upload = UploadRecord {
-            initiated: r.time()?,
-            headers: r.pairs()?,
-            checksum: read_upload_checksum(r)?,
-            attachments: if version == 1 { Attachments::default() } else { Attachments::read(r)? },
-            condition_headers: None,
-        };
+        let mut upload = Self::read_base(r)?;
+        if version > 1 {
+            upload.attachments = r.get()?;
+        }
         if version == 3 {
             upload.attachments.read_encryption(r)?;
         }
         Ok(upload)
     }
-}
-
-pub(crate) fn write_upload_checksum(w: &mut Writer, checksum: Option<UploadChecksum>) {
-    w.option(checksum, |w, c| {
-        w.u8(crate::codec::algorithm_number(c.algorithm)).u8(match c.kind {
-            ChecksumType::FullObject => 0,
-            ChecksumType::Composite => 1,
-        });
-    });
-}
-
-pub(crate) fn read_upload_checksum(r: &mut Reader) -> Result<Option<UploadChecksum>, Malformed> {
-    r.option(|r| {
-        let algorithm = r.algorithm()?;
-        let kind = match r.u8()? {
-            0 => ChecksumType::FullObject,
-            1 => ChecksumType::Composite,
-            _ => return Err(r.malformed()),
-        };
-        Ok(UploadChecksum { algorithm, kind })
-    })
 }
 
 /// One uploaded part.
@@ -147,6 +120,9 @@ pub struct PartRecord {
     /// What its data is encrypted with, if it is.
     pub salt: Option<Salt>,
 }
+wire! { base PartRecord {
+    number, size, etag as Fingerprint, checksums as Checksums, data, last_modified
+} without { salt } }
 
 impl PartRecord {
     /// Its data, if it has any, and the length of what is stored of it.
@@ -189,21 +165,17 @@ impl Record for PartPage {
 
     fn write(&self, w: &mut Writer) {
         w.list(&self.parts, |w, part| {
-            w.u16(part.number).u64(part.size).etag(&part.etag);
-            w.checksums(&part.checksums).option(part.data, |w, d| {
-                w.raw(d.as_bytes());
-            });
-            w.time(part.last_modified);
+            part.write_base(w);
             if w.level() >= FormatLevel::Four {
-                write_salt(w, part.salt);
+                w.put(&part.salt);
             }
         });
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let parts = r.list(|r| {
-            let part = read_old_part(r)?;
-            Ok(PartRecord { salt: read_salt(r)?, ..part })
+            let part = PartRecord::read_base(r)?;
+            Ok(PartRecord { salt: r.get()?, ..part })
         })?;
         // A page without a salt would have two encodings.
         if parts.iter().all(|part| part.salt.is_none()) {
@@ -213,20 +185,8 @@ impl Record for PartPage {
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(PartPage { parts: r.list(read_old_part)? })
+        Ok(PartPage { parts: r.list(PartRecord::read_base)? })
     }
-}
-
-fn read_old_part(r: &mut Reader) -> Result<PartRecord, Malformed> {
-    Ok(PartRecord {
-        number: r.u16()?,
-        size: r.u64()?,
-        etag: r.etag()?,
-        checksums: r.checksums()?,
-        data: r.option(|r| Ok(DataId::from_bytes(r.array()?)))?,
-        last_modified: r.time()?,
-        salt: None,
-    })
 }
 
 /// A completed upload, kept for replays.
@@ -239,6 +199,7 @@ pub struct CompletedRecord {
     /// The upload's key, and the values that it began with, by which a replay is authorized. None if it began below level 5.
     pub upload: Option<(ObjectKey, UploadRecord)>,
 }
+wire! { base CompletedRecord { fingerprint, outcome as Bare } without { upload } }
 
 impl Record for CompletedRecord {
     const NAME: &'static str = "completed upload";
@@ -249,8 +210,7 @@ impl Record for CompletedRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        w.u64(self.fingerprint);
-        self.outcome.write(w);
+        self.write_base(w);
         if let Some((key, upload)) = &self.upload {
             w.text(key.as_str());
             w.bytes(&upload.encode(w.level()));
@@ -258,12 +218,12 @@ impl Record for CompletedRecord {
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let old = Self::read_old(r, 1)?;
+        let old = Self::read_base(r)?;
         let key = ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?;
         Ok(CompletedRecord { upload: Some((key, UploadRecord::decode(r.bytes()?)?)), ..old })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(CompletedRecord { fingerprint: r.u64()?, outcome: OutcomeRecord::read(r)?, upload: None })
+        Self::read_base(r)
     }
 }

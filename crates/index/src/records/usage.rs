@@ -1,7 +1,7 @@
 //! How much buckets hold, and how much they may.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer};
+use super::record;
+use crate::codec::wire;
 use esker_types::Timestamp;
 use std::ops::{Add, Sub};
 
@@ -13,6 +13,7 @@ pub struct Amount {
     /// Their bytes.
     pub bytes: u64,
 }
+wire! { Amount { count, bytes } }
 
 /// What a bucket holds, or a part of it. Copies count in full, although they share data.
 ///
@@ -28,6 +29,8 @@ pub struct Usage {
     /// Multipart uploads that are not completed, with the bytes of their parts.
     pub uploads: Amount,
 }
+// A row holds the usage of a top-level prefix, or of all that have no row of their own.
+record! { "usage", Usage { current, noncurrent, markers, uploads } }
 
 impl Usage {
     /// The bytes of everything.
@@ -65,42 +68,10 @@ impl Sub for Usage {
     }
 }
 
-/// The usage of a top-level prefix, or of all that have no row of their own.
-impl Record for Usage {
-    const NAME: &'static str = "usage";
-
-    fn write(&self, w: &mut Writer) {
-        self.numbers().into_iter().for_each(|number| {
-            w.u64(number);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let mut numbers = [0; 7];
-        for number in &mut numbers {
-            *number = r.u64()?;
-        }
-        Ok(Usage::of(numbers))
-    }
-}
-
 /// The bytes that a bucket held, by the start of the day on which they were sampled, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UsageHistory(pub Vec<(Timestamp, u64)>);
-
-impl Record for UsageHistory {
-    const NAME: &'static str = "usage history";
-
-    fn write(&self, w: &mut Writer) {
-        w.list(&self.0, |w, (day, bytes)| {
-            w.u64(day.0).u64(*bytes);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(UsageHistory(r.list(|r| Ok((Timestamp(r.u64()?), r.u64()?)))?))
-    }
-}
+record! { "usage history", UsageHistory(days) }
 
 /// What a bucket knows of its usage, in its own row, which every write changes anyway.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -115,31 +86,12 @@ pub struct BucketUsage {
     /// Most bytes that it may hold.
     pub quota: Option<u64>,
 }
+wire! { BucketUsage { total, prefixes, counted_below, quota } }
 
 impl BucketUsage {
     /// Nothing is counted yet.
     pub fn uncounted() -> BucketUsage {
         BucketUsage { counted_below: Some(Vec::new()), ..BucketUsage::default() }
-    }
-
-    pub(super) fn write(&self, w: &mut Writer) {
-        self.total.write(w);
-        w.u32(self.prefixes);
-        w.option(self.counted_below.as_ref(), |w, row| {
-            w.bytes(row);
-        });
-        w.option(self.quota, |w, quota| {
-            w.u64(quota);
-        });
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<BucketUsage, Malformed> {
-        Ok(BucketUsage {
-            total: Usage::read(r)?,
-            prefixes: r.u32()?,
-            counted_below: r.option(|r| Ok(r.bytes()?.to_vec()))?,
-            quota: r.option(Reader::u64)?,
-        })
     }
 }
 
@@ -151,33 +103,9 @@ pub struct AccountUsage {
     /// Most bytes that it may hold.
     pub quota: Option<u64>,
 }
-
-impl Record for AccountUsage {
-    const NAME: &'static str = "account usage";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.bytes).option(self.quota, |w, quota| {
-            w.u64(quota);
-        });
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(AccountUsage { bytes: r.u64()?, quota: r.option(Reader::u64)? })
-    }
-}
+record! { "account usage", AccountUsage { bytes, quota } }
 
 /// What an account with a quota holds in all other groups, as this one was last told (scale 7).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BytesElsewhere(pub u64);
-
-impl Record for BytesElsewhere {
-    const NAME: &'static str = "bytes in other groups";
-
-    fn write(&self, w: &mut Writer) {
-        w.u64(self.0);
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        r.u64().map(BytesElsewhere)
-    }
-}
+record! { "bytes in other groups", BytesElsewhere(bytes) }

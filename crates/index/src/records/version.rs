@@ -1,13 +1,13 @@
 //! Rows of versions.
 
+use super::Record;
 use super::access::{VersionAccess, VersionState, read_access, write_access};
-use super::encryption::{format_level, read_envelope, write_envelope};
-use super::{Record, read_version_lock, write_version_lock};
-use crate::codec::{Malformed, Reader, Writer};
+use super::encryption::format_level;
+use crate::codec::{Malformed, PartCount, Reader, Writer, wire};
 use esker_seal::Envelope;
 use esker_types::{
-    ETag, ForeignId, FormatLevel, ManifestId, ObjectChecksum, Sequence, StorageClass, Timestamp, VersionId,
-    VersionLock, VersionUuid, VersioningState,
+    ETag, FormatLevel, ManifestId, ObjectChecksum, Sequence, StorageClass, Timestamp, VersionId, VersionLock,
+    VersionUuid, VersioningState,
 };
 
 /// An immutable object: everything that HEAD shows.
@@ -34,6 +34,9 @@ pub struct ObjectRecord {
     /// A label, which does not affect how the data is stored.
     pub storage_class: StorageClass,
 }
+wire! { ObjectRecord {
+    size, etag, checksum, parts as PartCount, manifest, headers
+} without { tags, lock, envelope, storage_class } }
 
 /// What a version is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +46,7 @@ pub enum VersionBody {
     /// An object.
     Object(ObjectRecord),
 }
+wire! { enum VersionBody { 0 => DeleteMarker, 1 => Object(object) } }
 
 /// One version of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,6 +62,7 @@ pub struct VersionRecord {
     /// What it is.
     pub body: VersionBody,
 }
+wire! { base VersionRecord { id, last_modified, body } without { author, access } }
 
 impl VersionRecord {
     /// The object, unless this is a delete marker.
@@ -91,51 +96,32 @@ impl Record for VersionRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        write_version_id(w, &self.id);
-        w.time(self.last_modified);
-        match &self.body {
-            VersionBody::DeleteMarker => {
-                w.u8(0);
-            }
-            VersionBody::Object(object) => {
-                w.u8(1).u64(object.size).object_etag(&object.etag);
-                w.option(object.checksum.as_ref(), |w, c| {
-                    w.object_checksum(c);
-                });
-                w.u16(object.parts.unwrap_or(0));
-                w.option(object.manifest, |w, m| {
-                    w.raw(m.as_bytes());
-                });
-                w.pairs(&object.headers);
-            }
-        }
+        self.write_base(w);
         if w.level() > FormatLevel::Two {
-            w.option(self.author.as_ref(), |w, author| {
-                w.text(author);
-            });
+            w.put(&self.author);
             write_access(w, &self.access);
             if let VersionBody::Object(object) = &self.body {
-                write_version_lock(w.u8(object.tags), object.lock);
+                w.u8(object.tags).put(&object.lock);
             }
         }
         if let Some(object) = self.object().filter(|_| w.level() >= FormatLevel::Five) {
-            w.option(self.envelope(), write_envelope).storage_class(object.storage_class);
+            w.put(&object.envelope).put(&object.storage_class);
         } else if let Some(envelope) = self.envelope() {
-            write_envelope(w, envelope);
+            w.put(envelope);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let mut record = Self::read_old(r, 2)?;
         let VersionBody::Object(object) = &mut record.body else { return Err(r.malformed()) };
-        object.envelope = r.option(read_envelope)?.map(Box::new);
+        object.envelope = r.get()?;
         // STANDARD would have two encodings.
-        object.storage_class = r.storage_class()?.unless_standard().ok_or(r.malformed())?;
+        object.storage_class = r.get::<StorageClass>()?.unless_standard().ok_or(r.malformed())?;
         Ok(record)
     }
 
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
-        let mut record = read_first_fields(r)?;
+        let mut record = Self::read_base(r)?;
         if version == 1 {
             return Ok(record);
         }
@@ -143,56 +129,13 @@ impl Record for VersionRecord {
         record.access = read_access(r)?;
         if let VersionBody::Object(object) = &mut record.body {
             object.tags = r.u8()?;
-            object.lock = read_version_lock(r)?;
+            object.lock = r.get()?;
         }
         if version == 3 {
             let VersionBody::Object(object) = &mut record.body else { return Err(r.malformed()) };
-            object.envelope = Some(Box::new(read_envelope(r)?));
+            object.envelope = Some(r.get()?);
         }
         Ok(record)
-    }
-}
-
-/// The fields of version 1, with which the later versions begin.
-fn read_first_fields(r: &mut Reader) -> Result<VersionRecord, Malformed> {
-    Ok(VersionRecord {
-        id: read_version_id(r)?,
-        last_modified: r.time()?,
-        author: None,
-        access: VersionAccess::default(),
-        body: match r.u8()? {
-            0 => VersionBody::DeleteMarker,
-            1 => VersionBody::Object(ObjectRecord {
-                size: r.u64()?,
-                etag: r.object_etag()?,
-                checksum: r.option(Reader::object_checksum)?,
-                parts: Some(r.u16()?).filter(|parts| *parts > 0),
-                manifest: r.option(|r| Ok(ManifestId::from_bytes(r.array()?)))?,
-                headers: r.pairs()?,
-                tags: 0,
-                lock: VersionLock::default(),
-                envelope: None,
-                storage_class: StorageClass::Standard,
-            }),
-            _ => return Err(r.malformed()),
-        },
-    })
-}
-
-pub(crate) fn write_version_id(w: &mut Writer, id: &VersionId) {
-    match id {
-        VersionId::Null => w.u8(0),
-        VersionId::Id(id) => w.u8(1).raw(id.uuid().as_bytes()),
-        VersionId::Foreign(id) => w.u8(2).text(id.as_str()),
-    };
-}
-
-pub(crate) fn read_version_id(r: &mut Reader) -> Result<VersionId, Malformed> {
-    match r.u8()? {
-        0 => Ok(VersionId::Null),
-        1 => Ok(VersionId::from_uuid(uuid::Uuid::from_bytes(r.array()?))),
-        2 => ForeignId::parse(&r.text()?).map(VersionId::Foreign).map_err(|_| r.malformed()),
-        _ => Err(r.malformed()),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::command::{AssignBucket, ChangeGroup, CommandBody, GroupChange, GroupC
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{Assignment, GroupCount, GroupEntry, GroupPhase, NodeRecord};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::data::first_held;
 use crate::store::{group_entries, load};
 use esker_types::{GroupId, NodeId, NodeRole};

@@ -6,7 +6,7 @@ use crate::command::{CommandBody, RegisterNode, SetNodeState};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{NodeRecord, PlacementState, ReportSource};
-use crate::rows::{ReadRows, Rows, RowsError};
+use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, records_under};
 use esker_types::{NodeId, NodeState};
 

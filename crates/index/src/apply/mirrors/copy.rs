@@ -9,7 +9,7 @@ use crate::records::{
     BucketRecord, CopiedItem, CopyNext, MirrorLink, MirrorStage, MirroredVersion, PastRecord, RemovalRecord,
     RemovedVersion, TraceRecord, VersionAccess, VersionRecord,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{self, load};
 use esker_types::{BucketId, ObjectKey, Sequence, Timestamp, VersionId, VersioningState};
 

@@ -17,7 +17,7 @@ use crate::records::{
     MirrorLink, MirrorRecord, MirrorSource, MirrorStage, MirrorWarnings, Origin, OriginRecord, PastRecord,
     Position, ReaderRecord, ReaderState, Role, SettingKind, SourceCheck, SourceState,
 };
-use crate::rows::{Rows, RowsError};
+use crate::rows::RowsError;
 use crate::store::{history, load, rows_under};
 use esker_types::version::SEQUENCE_MAX;
 use esker_types::{BucketId, MfaDelete, Sequence, Timestamp, VersioningState};

@@ -16,13 +16,7 @@ struct Sample {
 impl Extensible for Sample {
     fn fields(&self) -> Fields {
         let name = Some(&self.name).filter(|name| !name.is_empty());
-        Fields::default()
-            .with(2, name, |w, name| {
-                w.text(name);
-            })
-            .with(1, self.count, |w, count| {
-                w.u8(count);
-            })
+        Fields::default().with(2, name).with(1, self.count.as_ref())
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {

@@ -1,11 +1,11 @@
 //! A source's changes, each with the version that it added (changes 16).
 
 use super::version::{Earlier, mirrored};
-use super::{PAGE_BYTES, PAGE_ITEMS, feed_for, read_items};
+use super::{PAGE_BYTES, PAGE_ITEMS, feed_for};
+use crate::codec::{AtMost, wire};
 use crate::feed::PositionError;
 use crate::mirrors;
-use crate::query::wire::wire;
-use crate::query::{ChangePage, QuerySpec, Wire};
+use crate::query::{ChangePage, QuerySpec};
 use crate::records::{Event, MirroredChange, Position, Role, VersionBody, VersionEvent};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::open_bucket;
@@ -37,19 +37,7 @@ pub struct MirrorChanges {
     /// How often the source's configuration was changed.
     pub settings_count: u64,
 }
-wire! {
-    MirrorChanges: |page, w| {
-        page.changes.write_to(w);
-        page.sequence.write_to(w);
-        page.horizon.write_to(w);
-        page.settings_count.write_to(w);
-    }, |r| Ok(MirrorChanges {
-        changes: read_items(r)?,
-        sequence: Wire::read_from(r)?,
-        horizon: Wire::read_from(r)?,
-        settings_count: Wire::read_from(r)?,
-    });
-}
+wire! { MirrorChanges { changes as AtMost<PAGE_ITEMS>, sequence, horizon, settings_count } }
 
 impl QuerySpec for ReadForMirror {
     const NUMBER: u8 = 193;

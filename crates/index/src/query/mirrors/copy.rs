@@ -1,12 +1,12 @@
 //! Pages of what a bucket had at one position: its versions, and the rows of its past (changes 19).
 
 use super::version::{Earlier, mirrored};
-use super::{PAGE_BYTES, PAGE_ITEMS, feed_for, read_items};
+use super::{PAGE_BYTES, PAGE_ITEMS, feed_for};
+use crate::codec::{AtMost, wire};
 use crate::feed::{Feed, PositionError};
 use crate::keys::{self, RowKind};
 use crate::past;
-use crate::query::wire::wire;
-use crate::query::{QuerySpec, Wire};
+use crate::query::QuerySpec;
 use crate::records::{
     BucketRecord, CopiedItem, CopyCursor, CopyNext, KeptRecord, Position, RemovalRecord, TraceRecord,
 };
@@ -37,13 +37,7 @@ pub struct CopyPage {
     /// The bucket's last change.
     pub end: Position,
 }
-wire! {
-    CopyPage: |page, w| {
-        page.items.write_to(w);
-        page.next.write_to(w);
-        page.end.write_to(w);
-    }, |r| Ok(CopyPage { items: read_items(r)?, next: Wire::read_from(r)?, end: Wire::read_from(r)? });
-}
+wire! { CopyPage { items as AtMost<PAGE_ITEMS>, next, end } }
 
 impl QuerySpec for CopyForMirror {
     const NUMBER: u8 = 194;

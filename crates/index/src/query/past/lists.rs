@@ -6,7 +6,7 @@ use crate::past::{Next, Version, Walk};
 use crate::query::grouped::group_of;
 use crate::query::{KeyFilter, Listed, PastMarker, PastPage};
 use crate::records::{TraceRecord, VersionRecord};
-use crate::rows::{ReadRows, RowsError};
+use crate::rows::RowsError;
 use crate::store::scan::{collect, decode};
 use esker_types::Sequence;
 use std::cmp::Reverse;

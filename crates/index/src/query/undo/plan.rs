@@ -1,8 +1,8 @@
 //! What an undo job has to do next.
 
+use crate::codec::wire;
 use crate::command::CommandBody;
 use crate::keys;
-use crate::query::wire::wire;
 use crate::query::{Difference, ListDifferences, ListRecoverable, PastEntry, QuerySpec as _};
 use crate::records::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
@@ -35,7 +35,6 @@ pub struct PlannedKey {
     pub source: Option<UndoSource>,
 }
 wire! { PlannedKey { key, effect, expected, source } }
-wire! { UndoEffect: |effect, w| w.u8(*effect as u8), |r| UndoEffect::read(r); }
 
 /// A version that comes back, with what decides which permissions that takes.
 #[derive(Clone, Debug, PartialEq, Eq)]

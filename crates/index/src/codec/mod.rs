@@ -1,11 +1,21 @@
 //! How values become bytes in rows, commands and outcomes: fixed-width big-endian integers and
 //! length-prefixed strings, each value led by a format version by whoever owns the format.
 //!
-//! Written by hand since these formats are stored for ever and hashed across replicas: the bytes must be a
+//! The codec is our own since these formats are stored for ever and hashed across replicas: the bytes must be a
 //! function of the value alone, and no library's upgrade may change them.
 
+mod encodings;
+#[cfg(test)]
+mod tests;
+mod values;
+mod wire;
+
+pub(crate) use encodings::{AtMost, Checksums, Encoding, Fingerprint, OrZero, PartCount, encoding};
+pub use wire::Wire;
+pub(crate) use wire::wire;
+
 use bytes::{Buf as _, Bytes};
-use esker_types::{Checksum, ChecksumAlgorithm, ETag, FormatLevel, ObjectChecksum, StorageClass, Timestamp};
+use esker_types::{ChecksumAlgorithm, ETag, FormatLevel, Timestamp};
 
 /// Bytes that are not an encoding of the expected value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,6 +53,12 @@ impl Writer {
     /// The bytes.
     pub fn finish(self) -> Vec<u8> {
         self.bytes
+    }
+
+    /// Any value.
+    pub fn put(&mut self, value: &impl Wire) -> &mut Writer {
+        value.write_to(self);
+        self
     }
 
     /// One byte.
@@ -128,13 +144,6 @@ impl Writer {
         self
     }
 
-    /// Pairs of texts.
-    pub fn pairs(&mut self, pairs: &[(String, String)]) -> &mut Writer {
-        self.list(pairs, |w, (name, value)| {
-            w.text(name).text(value);
-        })
-    }
-
     /// An entity tag: 16 bytes of MD5 and the number of parts, 0 for none.
     pub fn etag(&mut self, etag: &ETag) -> &mut Writer {
         self.raw(&etag.md5()).u16(etag.parts().unwrap_or(0))
@@ -144,33 +153,6 @@ impl Writer {
     pub fn object_etag(&mut self, etag: &ETag) -> &mut Writer {
         self.etag(etag);
         if etag.is_opaque() { self.text(&etag.to_string()) } else { self }
-    }
-
-    /// A checksum: its algorithm's number and its digest.
-    pub fn checksum(&mut self, checksum: &Checksum) -> &mut Writer {
-        self.u8(algorithm_number(checksum.algorithm())).raw(checksum.digest())
-    }
-
-    /// Checksums of different algorithms: 0 for none, 1 and the only one, or 2 and a list. What a group of level 1 has is
-    /// written as it was when there could be only one.
-    pub fn checksums(&mut self, checksums: &[Checksum]) -> &mut Writer {
-        match checksums {
-            [] => self.u8(0),
-            [only] => self.u8(1).checksum(only),
-            several => self.u8(2).list(several, |w, checksum| {
-                w.checksum(checksum);
-            }),
-        }
-    }
-
-    /// A storage class.
-    pub fn storage_class(&mut self, class: StorageClass) -> &mut Writer {
-        self.u8(class_number(class))
-    }
-
-    /// An object's checksum and what it is over.
-    pub fn object_checksum(&mut self, checksum: &ObjectChecksum) -> &mut Writer {
-        self.checksum(&checksum.value).u16(checksum.composite_of.unwrap_or(0))
     }
 }
 
@@ -187,17 +169,6 @@ pub fn algorithm_number(algorithm: ChecksumAlgorithm) -> u8 {
         ChecksumAlgorithm::XxHash64 => 8,
         ChecksumAlgorithm::XxHash3 => 9,
         ChecksumAlgorithm::XxHash128 => 10,
-    }
-}
-
-fn class_number(class: StorageClass) -> u8 {
-    match class {
-        StorageClass::Standard => 0,
-        StorageClass::ReducedRedundancy => 1,
-        StorageClass::StandardIa => 2,
-        StorageClass::OnezoneIa => 3,
-        StorageClass::IntelligentTiering => 4,
-        StorageClass::GlacierIr => 5,
     }
 }
 
@@ -231,6 +202,21 @@ impl Reader {
             return Err(Malformed(self.what));
         }
         Ok(self.rest.split_to(length))
+    }
+
+    /// Any value.
+    pub fn get<T: Wire>(&mut self) -> Result<T, Malformed> {
+        T::read_from(self)
+    }
+
+    /// The next byte, which stays unread.
+    pub(crate) fn peek(&self) -> Result<u8, Malformed> {
+        self.rest.first().copied().ok_or(Malformed(self.what))
+    }
+
+    /// A byte that must be `tag`.
+    pub(crate) fn tag(&mut self, tag: u8) -> Result<(), Malformed> {
+        if self.u8()? == tag { Ok(()) } else { Err(Malformed(self.what)) }
     }
 
     /// Bytes of a known length.
@@ -324,11 +310,6 @@ impl Reader {
         Ok(values)
     }
 
-    /// Pairs of texts.
-    pub fn pairs(&mut self) -> Result<Vec<(String, String)>, Malformed> {
-        self.list(|r| Ok((r.text()?, r.text()?)))
-    }
-
     /// An entity tag.
     pub fn etag(&mut self) -> Result<ETag, Malformed> {
         let md5 = self.array()?;
@@ -347,47 +328,5 @@ impl Reader {
         let text = self.text()?;
         let etag = ETag::parse_any(&text).ok();
         etag.filter(|etag| *etag == fingerprint && etag.to_string() == text).ok_or(Malformed(self.what))
-    }
-
-    /// A storage class.
-    pub fn storage_class(&mut self) -> Result<StorageClass, Malformed> {
-        let number = self.u8()?;
-        StorageClass::ALL.into_iter().find(|class| class_number(*class) == number).ok_or(Malformed(self.what))
-    }
-
-    /// A checksum algorithm.
-    pub fn algorithm(&mut self) -> Result<ChecksumAlgorithm, Malformed> {
-        let number = self.u8()?;
-        ChecksumAlgorithm::ALL
-            .into_iter()
-            .find(|algorithm| algorithm_number(*algorithm) == number)
-            .ok_or(Malformed(self.what))
-    }
-
-    /// A checksum.
-    pub fn checksum(&mut self) -> Result<Checksum, Malformed> {
-        let algorithm = self.algorithm()?;
-        let digest = self.take(algorithm.digest_bytes())?;
-        Checksum::new(algorithm, digest).ok_or(Malformed(self.what))
-    }
-
-    /// Checksums of different algorithms.
-    pub fn checksums(&mut self) -> Result<Vec<Checksum>, Malformed> {
-        match self.u8()? {
-            0 => Ok(Vec::new()),
-            1 => Ok(vec![self.checksum()?]),
-            2 => self.list(Reader::checksum).and_then(|several| match several.len() {
-                0 | 1 => Err(Malformed(self.what)),
-                _ => Ok(several),
-            }),
-            _ => Err(Malformed(self.what)),
-        }
-    }
-
-    /// An object's checksum.
-    pub fn object_checksum(&mut self) -> Result<ObjectChecksum, Malformed> {
-        let value = self.checksum()?;
-        let composite_of = Some(self.u16()?).filter(|parts| *parts > 0);
-        Ok(ObjectChecksum { value, composite_of })
     }
 }
