@@ -1,6 +1,7 @@
 //! The version index: a pure, synchronous, deterministic state machine over ordered rows.
 //!
-//! [`apply`] executes commands, [`answer`] answers queries, and [`invariants::check`] names what must always hold.
+//! [`apply`] executes commands and [`answer`] answers queries. For tests, the feature `invariants` adds a check of what must
+//! always hold.
 //!
 //! **Architecture Invariant:** no clock, no randomness, no IO, no async. Equal rows and equal commands give equal
 //! rows, on every replica and in every version that speaks the same formats.
@@ -15,6 +16,7 @@ mod delivery;
 mod erase;
 mod feed;
 pub mod hash;
+#[cfg(feature = "invariants")]
 pub mod invariants;
 pub mod keys;
 pub mod live;
