@@ -9,6 +9,7 @@ const REQUIRED: &[&str] = &[
     "node replaced",
     "first node replaced",
     "node replaced at another address",
+    "clock jump survived",
     "stale put",
     "put overtaken by a fence",
     "half of a split group fenced",
@@ -108,6 +109,7 @@ const REQUIRED: &[&str] = &[
 
 /// The required events that depend on so much chance that a short sweep may miss them.
 const RARE: &[&str] = &[
+    "SSE-KMS read",
     "first node replaced",
     "node replaced at another address",
     "node with shards drained",

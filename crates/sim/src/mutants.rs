@@ -30,6 +30,8 @@ pub enum Mutant {
     ForgetLate,
     /// An empty first node founds a store without listening for the one that misses it.
     DeafFounder,
+    /// Nodes believe any jump of their clocks.
+    TrustClocks,
     /// Queries are answered from a replica's own rows, without asking the leader.
     StaleReads,
     /// A blob counts as stored once it was sent.
@@ -280,8 +282,12 @@ impl MetadataDelegate for Forgetful {
 
     async fn propose(&self, group: GroupId, mut proposal: Proposal) -> Result<Outcome, MetadataError> {
         match (self.mutant, &mut proposal.body) {
-            (Mutant::ForgetAuthors, CommandBody::Object(ObjectCommand::PutObject(put))) => {
-                put.attachments.author = None;
+            (Mutant::ForgetAuthors, body) => {
+                if let CommandBody::Object(ObjectCommand::PutObject(mut put)) = body.unguarded().clone() {
+                    put.attachments.author = None;
+                    let put = CommandBody::Object(ObjectCommand::PutObject(put));
+                    *body = body.guards().iter().cloned().fold(put, CommandBody::with);
+                }
             }
             (Mutant::ForgetLocks, CommandBody::Object(ObjectCommand::PutObject(put))) => {
                 put.attachments.lock = VersionLock::default();

@@ -1,7 +1,7 @@
 //! One run: a seed, from nothing to a verdict.
 
 use crate::determinism;
-use crate::faults::{DiskPace, Trouble, below, forming};
+use crate::faults::{DiskPace, Trouble, below, clock_jump, forming};
 use crate::invariants::{EqualStates, Invariants};
 use crate::liveness::{self, End};
 use crate::mutants::Mutant;
@@ -10,7 +10,7 @@ use crate::world::gateway::reach;
 use crate::world::operator::Operator;
 use crate::world::plan::Scale;
 use crate::world::{self, COPIES, Cluster};
-use esker_env::{OneThread, SeededRandom};
+use esker_env::{OneThread, Random as _, SeededRandom};
 use esker_node::settings::Beginning;
 use esker_rpc::{AdminRequest, DataLoss};
 use esker_types::FormatLevel;
@@ -74,7 +74,9 @@ pub fn run(seed: u64, mutant: Option<Mutant>, groups: Option<NonZeroU16>) -> Rep
         invariants: Invariants::default(),
         replace_due: None,
     };
-    let verdict = run.all(&random, pace);
+    let verdict = run
+        .all(&random, pace)
+        .and_then(|()| if clock_jump::is_in(seed) { run.jump_clocks() } else { Ok(()) });
     let cluster = &run.cluster;
     cluster.note(format_args!("verdict: {verdict:?}"));
     Report {
@@ -208,10 +210,8 @@ impl Run {
         let (gateway, oracle) = (self.cluster.steady.clone(), self.cluster.oracle.clone());
         let (scale, time) = (self.cluster.scale.clone(), self.cluster.time.clone());
         let (watch, source) = (self.cluster.plan.watch.clone(), self.cluster.plan.source.clone());
-        let verdict = Rc::new(RefCell::new(None));
-        let place = verdict.clone();
-        self.cluster.aside("auditor", async move {
-            let reach = reach(&gateway)?;
+        self.check_aside("auditor", async move {
+            let reach = reach(&gateway).map_err(liveness::text)?;
             let end = End {
                 oracle: &oracle,
                 operator: &Operator::new(gateway.clone()),
@@ -222,7 +222,27 @@ impl Run {
                 feeds: &gateway.plan.feeds,
                 deliveries: &gateway.plan.deliveries,
             };
-            let result = liveness::check(&reach, &end).await;
+            liveness::check(&reach, &end).await
+        })
+    }
+
+    fn jump_clocks(&mut self) -> Result<(), String> {
+        self.check_aside(
+            "time-server",
+            clock_jump::run(self.cluster.steady.clone(), self.cluster.machines.clone()),
+        )
+    }
+
+    /// Runs a check on a machine of its own, and waits for its verdict.
+    fn check_aside(
+        &mut self,
+        name: &str,
+        check: impl Future<Output = Result<(), String>> + 'static,
+    ) -> Result<(), String> {
+        let verdict = Rc::new(RefCell::new(None));
+        let (place, check) = (verdict.clone(), Box::pin(check));
+        self.cluster.aside(name, async move {
+            let result = check.await;
             *place.borrow_mut() = Some(result);
             std::future::pending().await
         });

@@ -45,6 +45,12 @@ fn a_replaced_first_node_that_founds_a_second_store_is_found() {
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
+fn a_store_that_stays_in_the_future_is_found() {
+    found("trust-clocks", "0..28", "is in the future");
+}
+
+#[test]
 fn reads_that_skip_the_leader_are_found() {
     found(
         "stale-reads",

@@ -1,6 +1,7 @@
 //! What goes wrong: chosen by the seed, one fault after the other, several at a time, each of which ends.
 
 mod ambush;
+pub mod clock_jump;
 mod disks;
 pub mod forming;
 mod kinds;

@@ -132,7 +132,7 @@ impl End<'_> {
     }
 }
 
-async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result<(), String> {
+pub(crate) async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result<(), String> {
     let begin = Instant::now();
     let key = ObjectKey::parse(KEY).expect("a good key");
     loop {
@@ -171,7 +171,7 @@ async fn feed_ends(follower: &Follower<'_>) -> Result<(), String> {
 }
 
 /// Waits until `left` finds nothing more.
-async fn eventually(
+pub(crate) async fn eventually(
     limit: Duration,
     pause: Duration,
     left: impl AsyncFn() -> Result<Option<String>, String>,
@@ -264,7 +264,7 @@ async fn read(session: &Session, version: &VersionEntry) -> Result<Vec<(BlobId, 
     }
 }
 
-fn text(error: impl std::fmt::Display) -> String {
+pub(crate) fn text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 

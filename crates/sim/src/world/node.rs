@@ -102,6 +102,9 @@ impl Hooks for SeedHooks {
         settings.entries_per_snapshot = ENTRIES_PER_SNAPSHOT;
         settings.entries_kept = self.plan.scale.entries_kept;
         settings.disk_reserve_bytes = DISK_RESERVE_BYTES;
+        if self.plan.mutant == Some(Mutant::TrustClocks) {
+            settings.expected_downtime = Duration::MAX;
+        }
     }
 
     fn tune_background(&self, settings: &mut BackgroundSettings) {

@@ -125,6 +125,7 @@ impl Features {
             Mutant::SkipEncryption => features.key_percent.is_some(),
             Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
             Mutant::SkipReaders => features.feed,
+            Mutant::TrustClocks => crate::faults::clock_jump::is_in(seed),
             // A revocation would show only that it skips the second decision, too.
             Mutant::FollowName => features.namesakes && !features.revocations,
             Mutant::SkipRecheck | Mutant::LenientViews => features.revocations,
@@ -256,6 +257,10 @@ impl Scale {
                 Some(Hardship::Silence(_)) => Duration::from_secs(20),
                 _ => scale.trouble.min(Duration::from_secs(20)),
             };
+        }
+        // A clean ending abandons its import, which then never catches up.
+        if scale.features.import && scale.features.catches_up_import {
+            scale.ending = Ending::Complete;
         }
         // The tests of mutants rely on certain seeds.
         scale.features.grouping = Grouping::draw(seed, groups.or(mutant.map(|_| NonZeroU16::MIN)));
