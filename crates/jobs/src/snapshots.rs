@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ChangeSnapshots, DiscardFork, ReleaseKept, RemoveBucket, SnapshotChange};
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
-use esker_index::query::{ListIdentities, SnapshotStatus, SurveySnapshots};
+use esker_index::query::{ListIdentities, PlanRelease, SnapshotStatus, SurveySnapshots};
 use esker_objects::authorize::author_row;
 use esker_rpc::Proposer;
 use esker_s3::times::format_amz_date;
@@ -187,7 +187,12 @@ impl Snapshots {
     async fn release_each(&self, buckets: Vec<BucketId>) -> Result<Vec<BucketId>, Interrupted> {
         let mut unfinished = Vec::new();
         for bucket in buckets {
-            match self.proposer.propose(self.group, ReleaseKept { bucket }.into()).await? {
+            let plan = match self.proposer.level(self.group) >= FormatLevel::Six {
+                true => self.proposer.ask(self.group, PlanRelease { bucket }).await?,
+                false => None,
+            };
+            let step = plan.map_or_else(|| ReleaseKept { bucket }.into(), Into::into);
+            match self.proposer.propose(self.group, step).await? {
                 Ok(Done::Step(Step::More)) => unfinished.push(bucket),
                 Ok(_) | Err(Refusal::NoSuchBucket) => {}
                 Err(refusal) => return Err(refusal.into()),

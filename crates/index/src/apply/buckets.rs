@@ -162,7 +162,7 @@ pub(crate) fn purge(context: &mut Context<'_>, bucket: BucketId) -> Applied {
             return Ok(Ok(Done::Step(Step::More)));
         }
         Some(mut record) if record.snapshots.has_backlog() => {
-            kept::release_some(context, bucket, &mut record)?;
+            kept::release_some(context, bucket, &mut record, None)?;
             return Ok(Ok(Done::Step(Step::More)));
         }
         Some(record) => record.sequence,

@@ -4,7 +4,7 @@
 //! seeks, which [`release`] spends later.
 
 use super::{Applied, Context, account_quota, data, or_refuse, refuse, snapshots};
-use crate::command::{ReleaseKept, Target};
+use crate::command::{ReleaseKept, ReleasePlanned, Target};
 use crate::erase::ErasePlan;
 use crate::keys;
 use crate::mirrors::{self, Hold};
@@ -104,9 +104,15 @@ fn delete(
     release_data(context, bucket, kept)
 }
 
-pub(crate) fn release(context: &mut Context<'_>, id: BucketId) -> Applied {
+pub(crate) fn release(context: &mut Context<'_>, id: BucketId, plan: Option<&ReleasePlanned>) -> Applied {
     let mut bucket = or_refuse!(context.bucket_in_phase(id)?);
-    Ok(Ok(Done::Step(release_some(context, id, &mut bucket)?)))
+    if let Some(plan) = plan
+        && plan.pins != pins_from(context.rows, id, Sequence(0), usize::MAX)?
+    {
+        return Ok(Ok(Done::Step(Step::More)));
+    }
+    let planned: Option<BTreeMap<_, _>> = plan.map(|plan| plan.shown.iter().copied().collect());
+    Ok(Ok(Done::Step(release_some(context, id, &mut bucket, planned.as_ref())?)))
 }
 
 /// Examines the next kept versions up to the first that a mirror holds, and releases those that no pinned sequence shows. Saves
@@ -115,6 +121,7 @@ pub(super) fn release_some(
     context: &mut Context<'_>,
     id: BucketId,
     bucket: &mut BucketRecord,
+    planned: Option<&BTreeMap<Sequence, bool>>,
 ) -> Result<Step, RowsError> {
     let now = context.expiry_time();
     let mut hold = Hold::of(context.rows, (id, bucket))?;
@@ -122,14 +129,21 @@ pub(super) fn release_some(
     hold.keeping.take_if(|keeping| keeping.promoted.is_some_and(|at| keeping.is_over(at, now)));
     let next = queued_after(context.rows, id, bucket.snapshots.examined, ReleaseKept::VERSIONS_MAX)?;
     let due = &next[..next.iter().take_while(|queued| !hold.covers(&queued.kept, now)).count()];
+    let is_waiting = due.len() < next.len();
+    let is_planned = |queued: &&Queued| planned.is_none_or(|shown| shown.contains_key(&queued.kept.removed));
+    let due = &due[..due.iter().take_while(is_planned).count()];
     let mut showing = Showing::default();
     for queued in due {
-        if bucket.snapshots.pins == 0 || !showing.any(context.rows, id, queued)? {
+        let is_shown = match planned {
+            Some(shown) => shown[&queued.kept.removed],
+            None => bucket.snapshots.pins > 0 && showing.any(context.rows, id, queued)?,
+        };
+        if !is_shown {
             delete(context, (id, bucket), queued)?;
         }
     }
-    let (is_waiting, last) = (due.len() < next.len(), due.last().map(|last| last.kept.removed));
-    bucket.snapshots.examined = match is_waiting || due.len() == ReleaseKept::VERSIONS_MAX {
+    let last = due.last().map(|last| last.kept.removed);
+    bucket.snapshots.examined = match due.len() < next.len() || due.len() == ReleaseKept::VERSIONS_MAX {
         true => last.unwrap_or(bucket.snapshots.examined),
         false => bucket.snapshots.last_kept,
     };

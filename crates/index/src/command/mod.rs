@@ -72,7 +72,7 @@ pub use mirrors::{
 };
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};
-pub use snapshots::{ChangeSnapshots, ReleaseKept, SnapshotChange, SnapshotCommand};
+pub use snapshots::{ChangeSnapshots, ReleaseKept, ReleasePlanned, SnapshotChange, SnapshotCommand};
 use std::ops::Range;
 pub use stripes::{
     DiscardStaged, DropStripes, ErasureCommand, NewStripes, SetStripes, StageStripes, StripeChange,

@@ -10,7 +10,7 @@ use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, SnapshotName, Time
 
 family! {
     /// Commands about snapshots.
-    Snapshot(SnapshotCommand): ChangeSnapshots, ReleaseKept,
+    Snapshot(SnapshotCommand): ChangeSnapshots, ReleaseKept, ReleasePlanned,
 }
 
 /// Changes a bucket's snapshots or schedules.
@@ -121,10 +121,36 @@ impl Payload for ReleaseKept {
     const ADDS_DATA: bool = false;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
-        kept::release(context, self.bucket)
+        kept::release(context, self.bucket, None)
     }
 
     fn level(&self) -> FormatLevel {
         FormatLevel::Five
+    }
+}
+
+/// [`ReleaseKept`] with the findings of [`PlanRelease`](crate::query::PlanRelease), which bound its work. What a pin shows never
+/// changes, so they hold for as long as the pins do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReleasePlanned {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// All pinned sequences.
+    pub pins: Vec<Sequence>,
+    /// The next kept versions, by the sequences that removed them, and whether a pin shows each.
+    pub shown: Vec<(Sequence, bool)>,
+}
+wire! { ReleasePlanned { bucket, pins, shown } }
+
+impl Payload for ReleasePlanned {
+    const NUMBER: u8 = 185;
+    const ADDS_DATA: bool = false;
+
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
+        kept::release(context, self.bucket, Some(self))
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Six
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{QuerySpec, VersionEntry};
 use crate::codec::wire;
+use crate::command::{ReleaseKept, ReleasePlanned};
 pub use crate::erase::ErasePlan;
 use crate::keys::{self, RowKind};
 use crate::past::{self, Version};
@@ -119,6 +120,30 @@ impl QuerySpec for PlanErase {
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
         let Some(bucket) = open_bucket(rows, self.bucket)? else { return Ok(None) };
         ErasePlan::make(rows, (self.bucket, &bucket), self.key.as_bytes()).map(Some)
+    }
+}
+
+/// The next step of releasing kept versions. Finding what a pin shows may read all kept versions of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlanRelease {
+    /// The incarnation.
+    pub bucket: BucketId,
+}
+wire! { PlanRelease { bucket } }
+
+impl QuerySpec for PlanRelease {
+    const NUMBER: u8 = 187;
+    const LEVEL: FormatLevel = FormatLevel::Six;
+    type Answer = Option<ReleasePlanned>;
+
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
+        let (bucket, mut showing, mut shown) = (self.bucket, Showing::default(), Vec::new());
+        let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
+        let pins = pins_from(rows, bucket, Sequence(0), usize::MAX)?;
+        for queued in queued_after(rows, bucket, record.snapshots.examined, ReleaseKept::VERSIONS_MAX)? {
+            shown.push((queued.kept.removed, !pins.is_empty() && showing.any(rows, bucket, &queued)?));
+        }
+        Ok(Some(ReleasePlanned { bucket, pins, shown }))
     }
 }
 

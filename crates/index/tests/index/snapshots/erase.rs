@@ -1,18 +1,18 @@
-//! Erasing a key by plan (snapshots 11).
+//! Erasing a key and releasing versions by plan (snapshots 9, 11).
 
 use super::{run_all, stored, versions};
 use crate::support::feed::reader;
-use crate::support::golden::{command, pinned, query};
+use crate::support::golden::{answer_at, command, pinned, query};
 use crate::support::requests::{BUCKET, delete, group_at, target};
 use crate::support::rows::Group;
-use crate::support::snapshots::{change, listed, named, take, take_for};
+use crate::support::snapshots::{change, drop_named, listed, named, take, take_for};
 use bytes::Bytes;
-use esker_index::command::{Command, CommandBody, ReaderChange, ReleaseKept, SnapshotChange};
+use esker_index::command::{Command, CommandBody, ReaderChange, ReleaseKept, ReleasePlanned, SnapshotChange};
 use esker_index::keys::RowKind;
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::PlanErase;
+use esker_index::query::{Answer, ListSchedules, PlanErase, PlanRelease};
 use esker_index::rows::{MemoryRows, Overlay, ReadRows, RowsError, Visit};
-use esker_types::{FormatLevel, RequestId, VersioningState};
+use esker_types::{FormatLevel, RequestId, Sequence, VersioningState};
 use expect_test::expect_file;
 use proptest::prelude::*;
 use std::cell::Cell;
@@ -98,6 +98,53 @@ fn a_snapshot_that_is_taken_or_locked_after_the_plan_is_respected() {
     }
 }
 
+fn release(group: &Group) -> CommandBody {
+    group.answer(&PlanRelease { bucket: BUCKET }).expect("it exists").into()
+}
+
+#[test]
+fn a_planned_release_reads_only_its_own_versions() {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Enabled);
+    run_all(&mut group, [reader("mirror", ReaderChange::AddMirror).into()]);
+    // To find the version that `s` shows, a search passes all the newer ones, which other snapshots keep.
+    let remove_newest = |group: &mut Group| {
+        let id = versions(group, BUCKET)[0].record.id.clone();
+        group.run_unchecked(delete("a", Some(id)).into()).expect("it is removed");
+    };
+    run_all(&mut group, [stored("a", 1)]);
+    for number in 2..100 {
+        group.run_unchecked(stored("a", number)).expect("it is put");
+        group.run_unchecked(take(&format!("s{number}"))).expect("it is taken");
+        remove_newest(&mut group);
+    }
+    run_all(&mut group, [take("s")]);
+    remove_newest(&mut group);
+    for number in 100..200 {
+        group.run_unchecked(stored("a", number)).expect("it is put");
+        remove_newest(&mut group);
+    }
+    run_all(&mut group, [reader("mirror", ReaderChange::Remove).into()]);
+    assert!(kept_rows_read(&group, ReleaseKept { bucket: BUCKET }.into()) > 2 * ReleaseKept::VERSIONS_MAX);
+    assert_eq!(kept_rows_read(&group, release(&group)), ReleaseKept::VERSIONS_MAX);
+    while group.run(release(&group)) == Ok(Done::Step(Step::More)) {}
+    assert_eq!(listed(&group).summary.kept.count, 99, "one for each snapshot");
+}
+
+#[test]
+fn a_stale_plan_of_a_release_passes_over_nothing() {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Unversioned);
+    run_all(&mut group, [stored("a", 1), take("s")]);
+    for meanwhile in [stored("a", 2), drop_named("s")] {
+        let stale = release(&group);
+        run_all(&mut group, [meanwhile]);
+        assert_eq!((group.run(stale), listed(&group).summary.kept.count), (Ok(Done::Step(Step::More)), 1));
+    }
+    assert_eq!(
+        (group.run(release(&group)), listed(&group).summary.kept.count),
+        (Ok(Done::Step(Step::Finished)), 0)
+    );
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
     #[test]
@@ -128,10 +175,17 @@ proptest! {
 #[test]
 fn the_bytes_of_plans_are_pinned() {
     let group = with_kept();
+    let release =
+        ReleasePlanned { bucket: BUCKET, pins: vec![Sequence(2)], shown: vec![(Sequence(3), true)] };
     let all = [
         ("command", command(planned(&group))),
         ("query", query(plan())),
         ("answer", group.answer_bytes(plan())),
+        ("command: release", command(release.clone().into())),
+        ("query: release", query(PlanRelease { bucket: BUCKET })),
+        ("answer: release", answer_at(FormatLevel::Six, Answer::PlanRelease(Some(release)))),
+        ("query: schedules", query(ListSchedules { limit: 4 })),
+        ("answer: schedules", group.answer_bytes(ListSchedules { limit: 4 })),
     ];
     pinned(&all, &expect_file!["../../golden/level-6-erase.txt"]);
 }
