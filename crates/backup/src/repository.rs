@@ -62,7 +62,7 @@ impl Repository {
     pub async fn merged(&self, name: &str) -> Result<Catalog, Error> {
         let mut best = self.catalog(name).await?;
         if best.origin == Origin::Live {
-            return Ok(best);
+            return if best.skipped().is_empty() { Ok(best) } else { self.completed(best).await };
         }
         let (mut regular, mut unreadable) = (None, None);
         for older in self.names().await?.iter().filter(|older| older.as_str() < name) {
@@ -84,6 +84,21 @@ impl Repository {
             best.fill_from(regular);
         }
         unreadable.map_or(Ok(best), Err)
+    }
+
+    /// A partial backup with each skipped group from the best salvage, unless it has a later state of that group.
+    async fn completed(&self, partial: Catalog) -> Result<Catalog, Error> {
+        let mut best = partial.clone();
+        best.further.clear();
+        for name in self.names().await?.iter().filter(|name| name.ends_with(SALVAGED)) {
+            let salvaged = self.catalog(name).await?;
+            if salvaged.cluster == partial.cluster {
+                best.merge(salvaged);
+            }
+        }
+        best.further.retain(|group, _| partial.skipped().contains(group));
+        best.fill_from(partial.clone());
+        Ok(Catalog { further: best.further, ..partial })
     }
 
     /// Makes everything durable that was copied so far.

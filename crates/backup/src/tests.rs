@@ -181,3 +181,16 @@ fn a_partial_backup_lacks_its_skipped_groups_until_an_earlier_one_has_them() {
     assert!(partial.carry_over(with(2)) && partial.further.len() == 1);
     assert_eq!(Catalog::decode(partial.encode().into()), Ok(partial));
 }
+
+#[tokio::test]
+async fn a_partial_backup_takes_its_skipped_groups_from_a_salvage_that_knows_more() {
+    let repository = repository(&SimDisk::new());
+    let with = |time, origin, times: [u64; 3]| Catalog {
+        further: (1..).map(GroupId).zip(times.map(|time| catalog(time, origin))).collect(),
+        ..catalog(time, origin)
+    };
+    let extent = Extent::Partial(vec![GroupId(2), GroupId(3)]);
+    commit(&repository, &Catalog { extent, ..with(9, Origin::Live, [9, 3, 3]) }).await;
+    commit(&repository, &with(5, Origin::Salvaged { term: 1, index: 1 }, [5, 5, 2])).await;
+    assert!(repository.newest().await.unwrap().groups().map(|(_, part)| part.time.0).eq([9, 9, 5, 3]));
+}

@@ -42,7 +42,8 @@ pub(super) async fn warn_of_early_repair(
     repository: &Repository,
     chosen: &Catalog,
 ) -> Result<(), BackupError> {
-    if let Some(Extent::Repaired { shards }) = chosen.groups().map(|(_, part)| &part.extent).min()
+    if let Some(Extent::Repaired { shards }) =
+        chosen.groups().map(|(_, part)| &part.extent).filter(|it| matches!(it, Extent::Repaired { .. })).min()
         && *shards < repository.count_shards().await?
     {
         terminal::note(
@@ -59,8 +60,10 @@ async fn merged_salvage(
     all: &[Lineage],
     name: &str,
 ) -> Result<Catalog, BackupError> {
-    let salvaged = all.iter().filter(|it| it.origin != Origin::Live);
-    for last in salvaged.map(|it| (it.cluster, &it.name)).collect::<BTreeMap<_, _>>().into_values() {
+    let salvaged = all.iter().filter(|it| it.origin != Origin::Live || it.is_partial);
+    for last in
+        salvaged.map(|it| ((it.cluster, it.is_partial), &it.name)).collect::<BTreeMap<_, _>>().into_values()
+    {
         match repository.merged(last).await {
             Ok(merged) if merged.name() == name => return Ok(merged),
             Err(error) if !error.is_unreadable_file() => return Err(error.into()),
