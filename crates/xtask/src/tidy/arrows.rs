@@ -97,7 +97,7 @@ const ARROWS: &[Arrows] = &[
     Arrows {
         package: "esker-console",
         normal: &["esker-access", "esker-client", "esker-env", "esker-gateway", "esker-s3", "esker-types"],
-        dev: &["esker-iam", "esker-rpc"],
+        dev: &["esker-iam", "esker-objects", "esker-rpc"],
     },
     Arrows {
         package: "esker-cluster",
@@ -179,7 +179,7 @@ const ARROWS: &[Arrows] = &[
             "esker-types",
             "esker-wal",
         ],
-        dev: &[],
+        dev: &["esker-objects"],
     },
     Arrows {
         package: "esker-recovery",
@@ -205,7 +205,7 @@ const ARROWS: &[Arrows] = &[
             "esker-types",
             "esker-wal",
         ],
-        dev: &[],
+        dev: &["esker-objects"],
     },
     Arrows { package: "esker-checker", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-dev-features", normal: &[], dev: &[] },
