@@ -84,7 +84,7 @@ fn from_client(data: &[u8]) -> bool {
         read::retention(data).map(|it| {
             it.into_iter()
                 .filter(|set| is_printable(set.until))
-                .for_each(|set| same(&it, &write::retention(set), read::retention))
+                .for_each(|set| same(&it, &write::retention(set), read::retention));
         }),
         read::legal_hold(data).map(|it| same(&it, &write::legal_hold(it), read::legal_hold)),
         read::website_configuration(data).map(drop),
