@@ -103,11 +103,11 @@ mod tests {
     use super::*;
     use bytes::Bytes;
     use esker_cluster::topology::Topology;
-    use esker_env::{Clock, ManualClock, SeededRandom};
+    use esker_env::{Clock, ManualClock};
     use esker_index::command::{CreateBucket, RaiseLevel, SealBucket};
     use esker_index::query::{GetBucket, GetBucketSetting, SettingKind};
     use esker_index::records::DirectoryState;
-    use esker_rpc::testing::MemoryMetadata;
+    use esker_rpc::testing::{MemoryMetadata, sample};
     use esker_types::{FormatLevel, Timestamp};
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
@@ -129,9 +129,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_bucket_is_finished_wherever_its_creation_or_deletion_stopped() {
-        let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
+        let clock = sample::clock();
         let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = Proposer::new(metadata, clock, Arc::new(SeededRandom::new(1)));
+        let proposer = sample::proposer(metadata, clock);
         let (interval, new_buckets) = (Duration::from_secs(1), VersioningState::Enabled);
         let mut job = UnfinishedBuckets { group: GROUP, proposer, interval, new_buckets };
         let view = ClusterView::new(Topology::default());
@@ -139,15 +139,8 @@ mod tests {
         let raise = RaiseLevel { level: FormatLevel::Three }.into();
         job.proposer.propose(GROUP, raise).await.expect("it answers").expect("the level rises");
         let (kind, tags) = (SettingKind(5), Bytes::from("a=b"));
-        let create = CreateBucket {
-            name: name.clone(),
-            owner: "root".to_owned(),
-            group: GROUP,
-            lock: None,
-            settings: vec![(kind, tags.clone())],
-            origin: None,
-        }
-        .into();
+        let create =
+            CreateBucket { settings: vec![(kind, tags.clone())], ..sample::create_bucket("bucket") }.into();
         job.proposer.propose(GROUP, create).await.expect("it answers").expect("the name is free");
         job.round(&view).await.expect("it finishes the bucket");
         let created = entry(&job.proposer, &name).await.expect("the bucket is there");
@@ -203,18 +196,10 @@ mod tests {
         for late in [1, 2] {
             let metadata = Arc::new(MemoryMetadata::new(Arc::new(ManualClock::new(now))));
             let clock = LateOnce { clock: ManualClock::new(now), readings: AtomicUsize::new(0), late };
-            let proposer = Proposer::new(metadata, Arc::new(clock), Arc::new(SeededRandom::new(1)));
+            let proposer = sample::proposer(metadata, Arc::new(clock));
             let (interval, new_buckets) = (Duration::from_secs(1), VersioningState::Enabled);
             let mut job = UnfinishedBuckets { group: GROUP, proposer, interval, new_buckets };
-            let create = CreateBucket {
-                name: name.clone(),
-                owner: "root".to_owned(),
-                group: GROUP,
-                lock: None,
-                settings: vec![],
-                origin: None,
-            }
-            .into();
+            let create = sample::create_bucket("bucket").into();
             job.proposer.propose(GROUP, create).await.expect("it answers").expect("the name is free");
             let round = job.round(&view).await;
             assert!(matches!(round, Err(Interrupted::Refused(Refusal::Expired))), "{round:?}");

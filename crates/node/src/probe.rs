@@ -252,38 +252,21 @@ impl Probe for ConsoleProbe {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
+    use esker_cluster::topology::Topology;
+    use esker_rpc::testing::sample;
     use esker_rpc::{DiskCondition, DiskState, DiskUsage, StorageUsage};
-    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, NodeState, PlacementEpoch, PlacementGroup};
+    use esker_types::NodeState;
 
     /// Four nodes, the last of them lost, and groups of which each is `(replicas, target)`.
     fn view(groups: &[(&[u64], &[u64])]) -> ClusterView {
         let node = |id: u64| {
-            let info = NodeInfo {
-                address: format!("n{id}:9100"),
-                roles: NodeRoles::ALL,
-                zone: String::new(),
-                host: format!("n{id}"),
-                weight: 1,
-            };
             let state = if id == 4 { NodeState::Lost } else { NodeState::Active };
-            (NodeId(id), NodeRecord { info, state })
+            sample::node(id, state, &format!("n{id}:9100"), &format!("n{id}"))
         };
-        let ids = |nodes: &[u64]| nodes.iter().copied().map(NodeId).collect();
-        let placement = |(group, (replicas, target)): (u16, &(&[u64], &[u64]))| PlacementState {
-            group: PlacementGroup(group),
-            epoch: PlacementEpoch(1),
-            replicas: ids(replicas),
-            target: ids(target),
-            fenced: Vec::new(),
-            copied: Vec::new(),
-        };
-        ClusterView::new(Topology {
-            version: 1,
-            settings: ClusterSettings::default(),
-            nodes: (1..=4).map(node).collect(),
-            placements: (0..).zip(groups).map(placement).collect(),
-        })
+        let placements = (0..)
+            .zip(groups)
+            .map(|(group, (replicas, target))| sample::placement(group, 1, replicas, target));
+        ClusterView::new(sample::topology((1..=4).map(node), placements))
     }
 
     fn signs(silent_seconds: u64, disk: DiskState) -> NodeLiveness {

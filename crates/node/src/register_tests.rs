@@ -6,10 +6,10 @@ use crate::proposals::Proposals;
 use crate::register::Registrar;
 use crate::stop::Dismissal;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
-use esker_env::{Clock, Disk, SeededRandom, SimDisk, SystemClock};
-use esker_rpc::testing::MemoryMetadata;
-use esker_rpc::{Control, Metadata, Proposer};
-use esker_types::{ClusterId, NodeId, NodeInfo, NodeRoles, NodeState};
+use esker_env::{Clock, Disk, SimDisk, SystemClock};
+use esker_rpc::testing::{MemoryMetadata, sample};
+use esker_rpc::{Control, Metadata};
+use esker_types::{ClusterId, NodeId, NodeInfo, NodeState};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,13 +28,7 @@ impl Peers for Nobody {
 }
 
 fn info(address: &str) -> NodeInfo {
-    NodeInfo {
-        address: address.to_owned(),
-        roles: NodeRoles::ALL,
-        zone: String::new(),
-        host: "host".to_owned(),
-        weight: 1,
-    }
+    sample::node_info(address, "host")
 }
 
 struct World {
@@ -52,11 +46,7 @@ impl World {
         let (keeper, views) = TopologyWatcher::new(Arc::clone(&metadata), options);
         let stop = CancellationToken::new();
         tokio::spawn(keeper.run(stop.clone()));
-        World {
-            proposals: Proposals(Proposer::new(metadata, clock, Arc::new(SeededRandom::new(7)))),
-            views,
-            stop,
-        }
+        World { proposals: Proposals(sample::proposer(metadata, clock)), views, stop }
     }
 
     fn registrar(&self, node: u64, address: &str) -> Registrar {

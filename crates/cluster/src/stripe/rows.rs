@@ -71,11 +71,11 @@ impl StripeRows {
 mod tests {
     use super::*;
     use async_trait::async_trait;
-    use esker_env::{ManualClock, SeededRandom};
     use esker_index::outcome::Outcome;
     use esker_index::query::{Answer, Query};
+    use esker_rpc::testing::sample;
     use esker_rpc::{Metadata, Proposal};
-    use esker_types::{Code, DataId, Timestamp};
+    use esker_types::{Code, DataId};
     use std::sync::Arc;
     use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -118,11 +118,7 @@ mod tests {
         let blobs: Vec<_> = (0..2500).map(|chunk| BlobId { data: DataId::new(1, GROUP, 1), chunk }).collect();
         for (level, coded) in [(FormatLevel::Four, 0), (FormatLevel::Five, blobs.len())] {
             let group = Arc::new(Group { level, answered: AtomicBool::new(false) });
-            let proposer = Proposer::new(
-                group,
-                Arc::new(ManualClock::new(Timestamp(0))),
-                Arc::new(SeededRandom::new(1)),
-            );
+            let proposer = sample::proposer(group, sample::clock());
             let rows = StripeRows::new(proposer).coded(&blobs).await.unwrap();
             assert_eq!((rows.len(), rows.iter().flatten().count()), (blobs.len(), coded));
         }

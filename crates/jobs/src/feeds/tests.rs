@@ -2,13 +2,12 @@
 
 use super::*;
 use esker_cluster::topology::Topology;
-use esker_env::{ManualClock, SeededRandom};
+use esker_env::ManualClock;
 use esker_index::command::{
-    AdjustTime, ChangeReader, CommandBody, DeleteObject, Governance, OpenBucket, PutNotifications,
-    PutVersioning, RaiseLevel, ReaderChange, Target,
+    AdjustTime, ChangeReader, CommandBody, PutNotifications, PutVersioning, RaiseLevel, ReaderChange,
 };
-use esker_rpc::testing::MemoryMetadata;
-use esker_types::{BucketName, ObjectKey, VersioningState};
+use esker_rpc::testing::{MemoryMetadata, sample};
+use esker_types::VersioningState;
 use std::io::{pipe, read_to_string};
 use std::sync::{Arc, Mutex};
 
@@ -23,9 +22,9 @@ struct World {
 
 impl World {
     async fn new(interval: Duration) -> World {
-        let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
+        let clock = sample::clock();
         let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = Proposer::new(metadata, clock.clone(), Arc::new(SeededRandom::new(1)));
+        let proposer = sample::proposer(metadata, clock.clone());
         let job = Feeds::new(GROUP, proposer, FeedTiming { interval, ..FeedTiming::default() });
         let world = World { clock, job };
         world.commit(RaiseLevel { level: FormatLevel::Five }.into()).await;
@@ -38,10 +37,8 @@ impl World {
 
     /// A bucket whose reader has yet to read so many changes.
     async fn follow(&self, number: u64, changes: usize) {
-        let (bucket, name) = (BucketId(number), BucketName::parse(&format!("bucket-{number}")).unwrap());
-        let owner = "root".to_owned();
-        self.commit(OpenBucket { bucket, name, owner, lock: None, settings: vec![], origin: None }.into())
-            .await;
+        let bucket = BucketId(number);
+        self.commit(sample::open_bucket(bucket, &format!("bucket-{number}")).into()).await;
         self.commit(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into()).await;
         self.change_reader(number, ADD).await;
         for at in 0..changes {
@@ -50,15 +47,7 @@ impl World {
     }
 
     async fn delete(&self, bucket: BucketId, key: String) {
-        let marker = DeleteObject {
-            target: Target { bucket, key: ObjectKey::parse(key).unwrap() },
-            version: None,
-            condition: None,
-            entropy: 0,
-            author: None,
-            governance: Governance::Respected,
-        };
-        self.commit(marker.into()).await;
+        self.commit(sample::delete(sample::target(bucket, &key)).into()).await;
     }
 
     async fn change_reader(&self, number: u64, change: ReaderChange) {

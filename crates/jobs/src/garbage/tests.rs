@@ -6,16 +6,16 @@ use super::{Garbage, WAITING_MAX};
 use crate::job::LeaderJob as _;
 use async_trait::async_trait;
 use esker_cluster::ClusterView;
-use esker_env::{Clock as _, ManualClock, SeededRandom};
+use esker_env::{Clock as _, ManualClock};
 use esker_index::command::{Command, CommandBody, Discard};
 use esker_index::outcome::Outcome;
 use esker_index::query::{GetGroupSummary, Topology};
-use esker_rpc::testing::{self, MemoryMetadata};
+use esker_rpc::testing::{self, MemoryMetadata, sample};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
-    PutHint, StorageError, StoredBlob, Unconfirmed,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, PutHint,
+    StorageError, StoredBlob, Unconfirmed,
 };
-use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, GroupId, NodeId, RequestId, Timestamp};
+use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, GroupId, NodeId, RequestId};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -97,13 +97,13 @@ struct World {
 
 impl World {
     fn new() -> World {
-        let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
+        let clock = sample::clock();
         let memory = MemoryMetadata::new(clock.clone());
         let group = Arc::new(Group { memory, commands: Mutex::default(), racing: Mutex::default() });
         let nodes = Arc::new(Nodes::default());
         let job = Garbage {
             group: GROUP,
-            proposer: Proposer::new(group.clone(), clock.clone(), Arc::new(SeededRandom::new(1))),
+            proposer: sample::proposer(group.clone(), clock.clone()),
             blobs: nodes.clone(),
             interval: Duration::from_secs(1),
             grace: GRACE,

@@ -6,22 +6,20 @@ use bytes::Bytes;
 use esker_cluster::topology::Topology;
 use esker_env::{Clock as _, ManualClock, SeededRandom};
 use esker_index::command::{
-    AdjustTime, CommandBody, CreateUpload, DeleteObject, NewData, NewObject, OpenBucket, PutBucketSetting,
-    PutLifecycleWalk, PutObject, PutReplication, PutTags, PutVersioning, RaiseLevel, ReplicationRules,
-    Target,
+    AdjustTime, CommandBody, CreateUpload, DeleteObject, NewData, PutBucketSetting, PutLifecycleWalk,
+    PutReplication, PutTags, PutVersioning, RaiseLevel, ReplicationRules, Target,
 };
 use esker_index::outcome::Outcome;
 use esker_index::query::{
     Detail, GetVersion, KeyFilter, ListUploads, ListVersions, SettingKind, VersionEntry,
 };
 use esker_index::records::LifecycleWalk;
-use esker_rpc::testing::{self, MemoryMetadata};
+use esker_rpc::testing::{self, MemoryMetadata, sample};
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_s3::lifecycle::{Action, Below, Content, KeyHistory, TransitionMinimum, VersionFacts};
 use esker_s3::xml::read::lifecycle_rules;
 use esker_types::{
-    BucketId, BucketName, ETag, ObjectKey, Sequence, Timestamp, UploadId, VersionId, VersioningState,
-    WriteCondition,
+    BucketId, BucketName, ObjectKey, Sequence, Timestamp, UploadId, VersionId, VersioningState,
 };
 use proptest::prelude::*;
 use std::num::NonZeroU32;
@@ -78,7 +76,7 @@ impl World {
     async fn new() -> World {
         let clock = Arc::new(ManualClock::new(Timestamp(100 * DAY + 1_000)));
         let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = Proposer::new(metadata.clone(), clock.clone(), Arc::new(SeededRandom::new(1)));
+        let proposer = sample::proposer(metadata.clone(), clock.clone());
         let world = World {
             job: job(proposer),
             clock,
@@ -86,18 +84,8 @@ impl World {
             versioning: VersioningState::Unversioned,
             uploads: 0,
         };
-        let name = BucketName::parse("bucket").expect("a name");
         world.run(RaiseLevel { level: FormatLevel::Three }).await;
-        world
-            .run(OpenBucket {
-                bucket: BUCKET,
-                name,
-                owner: "root".to_owned(),
-                lock: None,
-                settings: vec![],
-                origin: None,
-            })
-            .await;
+        world.run(sample::open_bucket(BUCKET, "bucket")).await;
         world
     }
 
@@ -113,19 +101,7 @@ impl World {
 
     async fn put(&self, key: &str, size: u64) {
         let data = if size == 0 { NewData::Empty } else { NewData::Inline(Bytes::from(vec![0; 3])) };
-        let etag = ETag::of_body([1; 16]);
-        let object = NewObject { size, etag, checksum: None, headers: vec![], data };
-        let attachments = Default::default();
-        let target = target(key);
-        self.run(PutObject {
-            target,
-            object,
-            condition: WriteCondition::NONE,
-            entropy: 0,
-            attachments,
-            parts: Vec::new(),
-        })
-        .await;
+        self.run(sample::put(target(key), size, data)).await;
     }
 
     async fn versions(&self) -> Vec<VersionEntry> {
@@ -200,7 +176,7 @@ fn job(proposer: Proposer) -> Lifecycle {
 }
 
 fn target(key: &str) -> Target {
-    Target { bucket: BUCKET, key: ObjectKey::parse(key).expect("a key") }
+    sample::target(BUCKET, key)
 }
 
 /// What a client does.
@@ -275,8 +251,7 @@ async fn take(world: &mut World, step: Step, rules: &mut LifecycleConfiguration)
 }
 
 async fn delete(world: &World, key: &str, version: Option<VersionId>) {
-    let (condition, author, governance) = (None, None, Default::default());
-    world.run(DeleteObject { target: target(key), version, condition, entropy: 0, author, governance }).await;
+    world.run(DeleteObject { version, ..sample::delete(target(key)) }).await;
 }
 
 async fn live(chosen: Vec<usize>, days: Vec<Vec<Step>>) -> Result<(), TestCaseError> {

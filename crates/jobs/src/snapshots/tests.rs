@@ -3,14 +3,11 @@
 use super::*;
 use esker_cluster::topology::Topology;
 use esker_env::{ManualClock, SeededRandom};
-use esker_index::command::{
-    ChangeIdentities, CommandBody, NewData, NewObject, OpenBucket, PutObject, RaiseLevel, Target,
-};
+use esker_index::command::{ChangeIdentities, CommandBody, NewData, RaiseLevel};
 use esker_index::query::ListSnapshots;
 use esker_index::records::Schedule;
-use esker_rpc::testing::{MemoryMetadata, MetadataDelegate};
+use esker_rpc::testing::{MemoryMetadata, MetadataDelegate, sample};
 use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{BucketName, ETag, ObjectKey, WriteCondition};
 use std::sync::Arc;
 
 const GROUP: GroupId = GroupId::DIRECTORY;
@@ -30,22 +27,12 @@ fn name(text: &str) -> SnapshotName {
 impl World {
     /// An unversioned bucket with a daily schedule, on 2 January 2026.
     async fn new(count: u16, lock_seconds: Option<u32>) -> World {
-        let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
+        let clock = sample::clock();
         let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = Proposer::new(metadata.clone(), clock.clone(), Arc::new(SeededRandom::new(1)));
+        let proposer = sample::proposer(metadata.clone(), clock.clone());
         let world = World { clock, metadata, job: Snapshots::new(GROUP, proposer, Duration::from_secs(10)) };
         world.commit(RaiseLevel { level: FormatLevel::Five }).await;
-        let (bucket, owner) = (BucketName::parse("bucket").expect("a name"), "root".to_owned());
-        world
-            .commit(OpenBucket {
-                bucket: BUCKET,
-                name: bucket,
-                owner,
-                lock: None,
-                settings: vec![],
-                origin: None,
-            })
-            .await;
+        world.commit(sample::open_bucket(BUCKET, "bucket")).await;
         let schedule = Some(Schedule { every_seconds: DAY, count, lock_seconds });
         world
             .change(SnapshotChange::Schedule { name: name("daily"), schedule, may_drop: false, author: None })
@@ -63,12 +50,7 @@ impl World {
 
     async fn put(&self, key: usize) {
         let data = NewData::Inline("12345".into());
-        let object =
-            NewObject { size: 5, etag: ETag::of_body([1; 16]), checksum: None, headers: vec![], data };
-        let target = Target { bucket: BUCKET, key: ObjectKey::parse(key.to_string()).expect("a key") };
-        let (condition, attachments) = (WriteCondition::NONE, Default::default());
-        self.commit(PutObject { target, object, condition, entropy: 0, attachments, parts: Vec::new() })
-            .await;
+        self.commit(sample::put(sample::target(BUCKET, &key.to_string()), 5, data)).await;
     }
 
     /// Runs a round so many days later. Returns the snapshots, and how many versions are kept.
@@ -183,8 +165,8 @@ impl MetadataDelegate for HoldsBack {
 #[tokio::test(start_paused = true)]
 async fn a_bucket_whose_expiry_is_held_back_does_not_cost_the_next_its_snapshot() {
     let mut world = World::new(1, None).await;
-    let (bucket, next, owner) = (BucketId(2), BucketName::parse("next").expect("a name"), "root".to_owned());
-    world.commit(OpenBucket { bucket, name: next, owner, lock: None, settings: vec![], origin: None }).await;
+    let bucket = BucketId(2);
+    world.commit(sample::open_bucket(bucket, "next")).await;
     let schedule = Some(Schedule { every_seconds: DAY, count: 1, lock_seconds: None });
     let change = SnapshotChange::Schedule { name: name("daily"), schedule, may_drop: false, author: None };
     world.commit(ChangeSnapshots { bucket, change }).await;

@@ -1,16 +1,16 @@
 //! Uploads that are coded on arrival, and their stripes' way into the index (erasure 34 to 39).
 
 use crate::support::{Gateway, Options, Upload, World};
+use crate::worker::{garbage, garbage_ids};
 use esker_index::command::{
     CommandBody, DiscardStaged, DropStripes, ErasureCommand, Reclaim, ReclaimStep, SetErasure,
 };
-use esker_index::query::{GarbageWork, ListGarbage, ListStaged, ListStripes};
+use esker_index::query::{GarbageWork, ListStaged, ListStripes};
 use esker_index::records::StripeRecord;
 use esker_rpc::testing::Fault;
 use esker_rpc::{Metadata as _, MetadataError};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BlobId, DataId, GroupId, NodeId, NodeState, WriteCondition};
-use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -24,8 +24,7 @@ async fn start(nodes: u64, code: &str) -> (World, Gateway) {
 }
 
 fn set_mode(world: &World, mode: &str) {
-    let set = SetErasure { mode: Some(mode.parse().unwrap()), ..SetErasure::default() };
-    world.index.apply(GROUP, set.into()).unwrap();
+    world.set_erasure(SetErasure { mode: Some(mode.parse().unwrap()), ..SetErasure::default() });
 }
 
 async fn pass(world: &World, seconds: u64) {
@@ -46,10 +45,6 @@ fn stripes(world: &World) -> Vec<(BlobId, StripeRecord)> {
 
 fn staged(world: &World) -> Vec<DataId> {
     world.index.ask(&ListStaged { before: world.now().plus_millis(1), after: None, limit: 100 })
-}
-
-fn garbage(world: &World) -> Vec<GarbageWork> {
-    world.index.ask(&ListGarbage { before: world.now().plus_millis(1), limit: 100 })
 }
 
 fn stored(world: &World) -> Vec<(NodeId, BlobId)> {
@@ -76,8 +71,7 @@ async fn check_given_up(world: &World, gateway: &Gateway) {
     assert_eq!(gateway.get().await.map_err(|error| error.code), Err(ErrorCode::NoSuchKey));
     drop_stripes(world);
     assert_eq!((stripes(world), staged(world)), (vec![], vec![]));
-    let listed: BTreeSet<DataId> =
-        garbage(world).into_iter().flat_map(|work| work.data).map(|(id, _)| id).collect();
+    let listed = garbage_ids(world);
     let stored = stored(world);
     assert!(!stored.is_empty() && stored.iter().all(|(_, blob)| listed.contains(&blob.data)), "{stored:?}");
     world.index.check();

@@ -73,11 +73,11 @@ async fn resume(world: &World, outcome: JoinHandle<StripeOutcome>) -> StripeOutc
     outcome.await.unwrap()
 }
 
-fn garbage(world: &World) -> Vec<GarbageWork> {
+pub fn garbage(world: &World) -> Vec<GarbageWork> {
     world.index.ask(&ListGarbage { before: world.now().plus_millis(1), limit: 100 })
 }
 
-fn garbage_ids(world: &World) -> BTreeSet<DataId> {
+pub fn garbage_ids(world: &World) -> BTreeSet<DataId> {
     garbage(world).into_iter().flat_map(|work| work.data).map(|(data, _)| data).collect()
 }
 

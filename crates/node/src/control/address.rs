@@ -43,8 +43,8 @@ pub(super) async fn check_free(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_rpc::testing::ScriptedControl;
-    use esker_rpc::{Control, Hello, JoinStage, Levels};
+    use esker_rpc::Control;
+    use esker_rpc::testing::{ScriptedControl, sample};
     use std::sync::Arc;
 
     struct One(Arc<ScriptedControl>);
@@ -56,15 +56,7 @@ mod tests {
     }
 
     fn answering(node: u64) -> One {
-        let hello = Hello {
-            node: NodeId(node),
-            cluster: None,
-            stage: JoinStage::Member,
-            address: "a:1".to_owned(),
-            peers: Vec::new(),
-            levels: Levels::FIRST,
-        };
-        One(Arc::new(ScriptedControl::good(hello, "")))
+        One(Arc::new(ScriptedControl::good(sample::hello(NodeId(node), "a:1"), "")))
     }
 
     #[tokio::test]

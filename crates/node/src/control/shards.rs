@@ -158,9 +158,9 @@ pub(super) fn complete(status: &mut Status, erasure: Option<&ErasureStatus>) {
 mod tests {
     use super::*;
     use crate::control::status::Node;
-    use esker_cluster::topology::NodeRecord;
     use esker_index::records::{ErasureRecord, ReportRecord, Tally};
-    use esker_types::{ClusterSettings, ErasureSettings, NodeInfo, NodeRoles, Timestamp};
+    use esker_rpc::testing::sample;
+    use esker_types::{ErasureSettings, Timestamp};
 
     const REMOVAL: Verdict = Verdict::Propose(NodeState::Removed);
 
@@ -175,14 +175,8 @@ mod tests {
     }
 
     fn cluster(machines: u64, mode: &str) -> ClusterView {
-        let node = |id: u64| {
-            let (address, host) = (format!("{id}:1"), id.to_string());
-            let info = NodeInfo { address, roles: NodeRoles::ALL, zone: String::new(), host, weight: 1 };
-            (NodeId(id), NodeRecord { info, state: NodeState::Active })
-        };
-        let nodes = (1..=machines).map(node).collect();
-        let topology =
-            Topology { version: 1, settings: ClusterSettings::default(), nodes, placements: Vec::new() };
+        let node = |id: u64| sample::node(id, NodeState::Active, &format!("{id}:1"), &id.to_string());
+        let topology = sample::topology((1..=machines).map(node), []);
         let settings = ErasureSettings { mode: mode.parse().unwrap(), ..ErasureSettings::default() };
         ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true })
     }

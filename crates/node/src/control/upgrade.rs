@@ -119,21 +119,16 @@ pub(super) fn waiting(level: FormatLevel) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_cluster::topology::{NodeRecord, Topology};
-    use esker_rpc::testing::ScriptedControl;
-    use esker_rpc::{Control, JoinStage, Levels};
-    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, NodeState};
+    use esker_rpc::testing::{ScriptedControl, sample};
+    use esker_rpc::{Control, Levels};
+    use esker_types::NodeState;
     use std::sync::Arc;
 
     fn told(node: u64, newest: Option<FormatLevel>, marked: FormatLevel) -> Told {
         let address = format!("{node}:1");
         let hello = newest.map(|newest| Hello {
-            node: NodeId(node),
-            cluster: None,
-            stage: JoinStage::Member,
-            address: address.clone(),
-            peers: Vec::new(),
             levels: Levels { newest, marked },
+            ..sample::hello(NodeId(node), &address)
         });
         Told { node: NodeId(node), address, hello: hello.ok_or_else(|| "refused".to_owned()) }
     }
@@ -152,19 +147,9 @@ mod tests {
 
     #[tokio::test]
     async fn nodes_that_are_lost_or_removed_are_not_asked() {
-        let record = |(node, state): (u64, NodeState)| {
-            let info = NodeInfo {
-                address: format!("{node}:1"),
-                roles: NodeRoles::ALL,
-                zone: String::new(),
-                host: String::new(),
-                weight: 1,
-            };
-            (NodeId(node), NodeRecord { info, state })
-        };
-        let nodes = [(1, Active), (2, Lost), (3, Draining), (4, Removed)].map(record).to_vec();
-        let settings = ClusterSettings::default();
-        let view = ClusterView::new(Topology { version: 1, settings, nodes, placements: Vec::new() });
+        let record = |(node, state): (u64, NodeState)| sample::node(node, state, &format!("{node}:1"), "");
+        let nodes = [(1, Active), (2, Lost), (3, Draining), (4, Removed)].map(record);
+        let view = ClusterView::new(sample::topology(nodes, []));
         let own = told(1, Some(NEW), OLD).hello.expect("it answers");
         let told = ask_all(&view, &own, &Others).await;
         assert_eq!(told.iter().map(|told| told.node.0).collect::<Vec<_>>(), [1, 3]);

@@ -1,5 +1,5 @@
 //! For the tests of this crate and of those that implement or use its traits: implementations in memory, a decorator
-//! that injects faults, and nodes on real sockets.
+//! that injects faults, sample values, and nodes on real sockets.
 
 mod control;
 mod delegate;
@@ -7,6 +7,7 @@ mod faulty;
 mod memory;
 mod metadata;
 mod node;
+pub mod sample;
 pub mod storage_contract;
 
 pub use control::{Asked, ScriptedControl};

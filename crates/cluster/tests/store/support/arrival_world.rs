@@ -1,17 +1,15 @@
 //! A store that codes uploads, over nodes in memory.
 
 use super::node::Network;
-use super::world::{content, record, state};
+use super::world::{content, record};
 use bytes::Bytes;
-use esker_cluster::topology::Topology;
 use esker_cluster::{
     ClusterView, DamageSink, ErasureMemory, ReplicatedStore, StorageNodes, StoreOptions, ViewHandle, stripe,
 };
-use esker_env::{ManualClock, SeededRandom};
-use esker_index::command::RaiseLevel;
+use esker_env::ManualClock;
 use esker_index::query::ListGarbage;
 use esker_index::records::{ErasureRecord, StripeRecord};
-use esker_rpc::testing::{FaultyStorage, MemoryMetadata};
+use esker_rpc::testing::{FaultyStorage, MemoryMetadata, sample};
 use esker_rpc::{BlobBody, BlobStore as _, Proposer, PutHint, StoredBlob};
 use esker_types::{BlobId, DataId, FormatLevel, GroupId, NodeId, NodeState, Timestamp};
 use futures::{StreamExt as _, stream};
@@ -47,14 +45,10 @@ impl ArrivalWorld {
     pub async fn with(count: u64, mode: &str, memory: ErasureMemory, level: FormatLevel) -> ArrivalWorld {
         let clock = Arc::new(ManualClock::new(Timestamp(1000)));
         let index = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = Proposer::new(index, clock, Arc::new(SeededRandom::new(1)));
-        proposer.propose(GroupId::DIRECTORY, RaiseLevel { level }.into()).await.unwrap().unwrap();
-        let topology = Topology {
-            version: 1,
-            nodes: (1..=count).map(|id| record(NodeId(id), NodeState::Active)).collect(),
-            placements: vec![state(0, 1, &[1, 2, 3], &[])],
-            ..Topology::default()
-        };
+        index.raise_level_to(level);
+        let proposer = sample::proposer(index, clock);
+        let records = (1..=count).map(|id| record(NodeId(id), NodeState::Active));
+        let topology = sample::topology(records, [sample::placement(0, 1, &[1, 2, 3], &[])]);
         let mut erasure = ErasureRecord::default();
         erasure.settings.mode = mode.parse().unwrap();
         let views = ViewHandle::fixed(ClusterView::with_erasure(topology, erasure));

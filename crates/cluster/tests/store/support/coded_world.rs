@@ -1,7 +1,7 @@
 //! A cluster in memory whose stripes and rows are set up by the test.
 
 use super::node::Network;
-use super::world::{FakeTopology, content, record, state};
+use super::world::{FakeTopology, content, record};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_cluster::stripe::{coder_of, record_of};
@@ -9,17 +9,16 @@ use esker_cluster::{
     Damage, DamageSink, LossCheck, ReadOptions, ReplicatedStore, StoreOptions, TopologyWatchOptions,
     TopologyWatcher,
 };
-use esker_env::{ManualClock, SeededRandom};
 use esker_erasure::{Layout, encode};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetStripes, GetTopology, Query};
 use esker_index::records::{ErasureRecord, ShardRef, StripeRecord};
-use esker_rpc::testing::{Call, FaultyStorage};
+use esker_rpc::testing::{Call, FaultyStorage, sample};
 use esker_rpc::{
-    BlobInfo, BlobReader, BlobStore as _, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
-    StorageError, StripeOutcome, StripeTask, StripeWorker, WorkerSlot,
+    BlobInfo, BlobReader, BlobStore as _, Metadata, MetadataError, MetadataExt as _, Proposal, StorageError,
+    StripeOutcome, StripeTask, StripeWorker, WorkerSlot,
 };
-use esker_types::{BlobId, ByteRange, Code, DataId, FormatLevel, GroupId, NodeId, NodeState, Timestamp};
+use esker_types::{BlobId, ByteRange, Code, DataId, FormatLevel, GroupId, NodeId, NodeState};
 use futures::TryStreamExt as _;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -131,7 +130,7 @@ impl CodedWorld {
         let index = Arc::new(index);
         index.topology.change(|topology| {
             topology.nodes = (1..=8).map(|id| record(NodeId(id), NodeState::Active)).collect();
-            topology.placements = vec![state(0, 1, &[7, 8], &[])];
+            topology.placements = vec![sample::placement(0, 1, &[7, 8], &[])];
         });
         let network = Network { sibling: Some(NodeId(9)), ..Network::new(9) };
         let (sender, tasks) = watch::channel(Vec::new());
@@ -144,8 +143,7 @@ impl CodedWorld {
         tokio::spawn(watcher.run(stop.clone()));
         views.refresh().await.unwrap();
         let (sink, damage) = DamageSink::channel(100);
-        let clock = Arc::new(ManualClock::new(Timestamp(0)));
-        let proposer = Proposer::new(Arc::clone(&index) as _, clock, Arc::new(SeededRandom::new(1)));
+        let proposer = sample::proposer(index.clone(), sample::clock());
         let options = StoreOptions { read, ..StoreOptions::default() };
         let store = ReplicatedStore::new(proposer, views.clone(), Arc::clone(&nodes), sink, options);
         let loss_check = LossCheck { views, nodes, rows: store.stripe_rows().clone() };

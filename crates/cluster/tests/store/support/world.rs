@@ -7,19 +7,18 @@ use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
 use esker_cluster::{
     Damage, DamageSink, ReplicatedStore, StoreOptions, TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
-use esker_env::{ManualClock, Random as _, SeededRandom};
+use esker_env::{Random as _, SeededRandom};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetTopology, Query};
-use esker_rpc::testing::FaultyStorage;
+use esker_rpc::testing::{FaultyStorage, sample};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobStore as _, Metadata, MetadataError, Proposal, Proposer, PutHint, Storage as _,
-    StorageError, StoredBlob, WorkerSlot,
+    BlobBody, BlobInfo, BlobStore as _, Metadata, MetadataError, Proposal, Storage as _, StorageError,
+    StoredBlob, WorkerSlot,
 };
 use esker_types::{
-    BlobId, ByteRange, DataId, Fence, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState,
-    PlacementEpoch, PlacementGroup, Timestamp,
+    BlobId, ByteRange, DataId, Fence, FormatLevel, GroupId, NodeId, NodeState, PlacementEpoch, PlacementGroup,
 };
-use futures::StreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
@@ -50,27 +49,7 @@ pub fn body(bytes: &Bytes) -> BlobBody {
 
 /// A node with every role.
 pub fn record(node: NodeId, state: NodeState) -> (NodeId, NodeRecord) {
-    let info = NodeInfo {
-        address: format!("node-{}", node.0),
-        roles: NodeRoles::ALL,
-        zone: String::new(),
-        host: String::new(),
-        weight: 1,
-    };
-    (node, NodeRecord { info, state })
-}
-
-/// A placement group's state; members are given by their numbers.
-pub fn state(group: u16, epoch: u64, replicas: &[u64], target: &[u64]) -> PlacementState {
-    let nodes = |numbers: &[u64]| numbers.iter().copied().map(NodeId).collect();
-    PlacementState {
-        group: PlacementGroup(group),
-        epoch: PlacementEpoch(epoch),
-        replicas: nodes(replicas),
-        target: nodes(target),
-        fenced: Vec::new(),
-        copied: Vec::new(),
-    }
+    sample::node(node.0, state, &format!("node-{}", node.0), "")
 }
 
 /// The directory group, as far as the topology goes.
@@ -134,7 +113,7 @@ impl World {
     /// So many nodes, all of which are the replicas of the only placement group.
     pub async fn new(nodes: u64) -> World {
         let all: Vec<u64> = (1..=nodes).collect();
-        World::placed(nodes, vec![state(0, 1, &all, &[])]).await
+        World::placed(nodes, vec![sample::placement(0, 1, &all, &[])]).await
     }
 
     /// So many nodes, and these placements.
@@ -157,8 +136,7 @@ impl World {
         let stop = CancellationToken::new();
         tokio::spawn(watcher.run(stop.clone()));
         let (sink, damage) = DamageSink::channel(100);
-        let clock = Arc::new(ManualClock::new(Timestamp(0)));
-        let proposer = Proposer::new(Arc::clone(&topology) as _, clock, Arc::new(SeededRandom::new(1)));
+        let proposer = sample::proposer(topology.clone(), sample::clock());
         let store = ReplicatedStore::new(proposer, views.clone(), storage, sink, options);
         World { nodes: network.nodes, topology, views, store, damage, _watcher: stop.drop_guard() }
     }
@@ -176,8 +154,7 @@ impl World {
 
     /// Stores so many bytes.
     pub async fn put(&self, blob: BlobId, length: usize) -> Result<StoredBlob, StorageError> {
-        let hint = PutHint { length: Some(length as u64), ..PutHint::default() };
-        self.store.put(blob, hint, body(&content(blob, length))).await
+        self.store.put(blob, super::expecting(length), body(&content(blob, length))).await
     }
 
     /// Stores so many bytes on all nodes at once, without the store.
@@ -190,12 +167,9 @@ impl World {
         let range = ByteRange { first: first as u64, last: (first + length) as u64 - 1 };
         let stored = self.nodes.iter().find_map(|node| node.stored(blob));
         let length = stored.map_or(first + length, |bytes| bytes.len()) as u64;
-        let mut reader = self.store.get(BlobInfo { blob, length }, range).await?;
-        let mut bytes = Vec::new();
-        while let Some(piece) = reader.next().await {
-            bytes.extend_from_slice(&piece?);
-        }
-        Ok(bytes)
+        let pieces: Vec<Bytes> =
+            self.store.get(BlobInfo { blob, length }, range).await?.try_collect().await?;
+        Ok(pieces.concat())
     }
 
     /// Reads a whole blob and checks its bytes.

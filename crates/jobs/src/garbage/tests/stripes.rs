@@ -9,8 +9,9 @@ use esker_index::command::{
 };
 use esker_index::query::{FindUnheld, GetErasure, GetErasureStatus, ListDeletions, ListStaged, Topology};
 use esker_index::records::{ShardRef, StripeRecord};
+use esker_rpc::testing::sample;
 use esker_rpc::{Metadata as _, MetadataExt as _, Proposal};
-use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, FormatLevel, NodeId, NodeInfo, NodeRoles, Timestamp};
+use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, FormatLevel, NodeId, Timestamp};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
@@ -42,9 +43,7 @@ impl World {
         let mut world = World::new();
         world.run(RaiseLevel { level: FormatLevel::Five }.into()).await;
         for node in 0..WIDTH {
-            let (address, zone, host) = Default::default();
-            let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 };
-            world.run(RegisterNode { node: NodeId(node), info }.into()).await;
+            world.run(RegisterNode { node: NodeId(node), info: sample::node_info("", "") }.into()).await;
         }
         for chunk in 0..stripes {
             world.run(stage(number, chunk)).await;

@@ -4,11 +4,10 @@ use super::*;
 use async_trait::async_trait;
 use esker_cluster::topology::Topology;
 use esker_cluster::{ClusterView, Interrupted, TopologyWatchOptions, TopologyWatcher};
-use esker_env::{ManualClock, SeededRandom};
 use esker_index::command::SetClusterSettings;
 use esker_rpc::Metadata;
-use esker_rpc::testing::{self, MemoryMetadata};
-use esker_types::{ClusterSettings, GroupId, Timestamp};
+use esker_rpc::testing::{self, MemoryMetadata, sample};
+use esker_types::{ClusterSettings, GroupId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -36,10 +35,10 @@ impl testing::MetadataDelegate for Process {
 }
 
 fn process(leads: bool) -> (Arc<Process>, Proposer) {
-    let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
+    let clock = sample::clock();
     let memory = MemoryMetadata::new(clock.clone());
     let process = Arc::new(Process { memory, leads: AtomicBool::new(leads) });
-    let proposer = Proposer::new(process.clone(), clock, Arc::new(SeededRandom::new(1)));
+    let proposer = sample::proposer(process.clone(), clock);
     (process, proposer)
 }
 

@@ -5,17 +5,15 @@ use super::world::Wires;
 use super::{TokioClock, bytes_of};
 use esker_cluster::{ErasureMemory, ReplicatedStore};
 use esker_env::{Clock, OsRandom, Random, SeededRandom};
-use esker_index::command::{
-    ActivateBucket, CreateBucket, DeleteObject, NewData, NewObject, OpenBucket, PutObject, PutVersioning,
-    StoredData, Target,
-};
+use esker_index::command::{ActivateBucket, DeleteObject, NewData, PutObject, PutVersioning, StoredData};
 use esker_index::outcome::{Done, Written};
 use esker_index::query::{GetPastVersion, GetUsage, UsageReport};
 use esker_index::records::Attachments;
+use esker_rpc::testing::sample;
 use esker_rpc::{BlobInfo, BlobStore, PutHint, StorageError};
 use esker_types::{
-    BlobId, BucketId, BucketName, ByteRange, DataId, ETag, FormatLevel, GroupId, NodeId, ObjectKey,
-    VersioningState, WriteCondition, blobs_of,
+    BlobId, BucketId, BucketName, ByteRange, DataId, FormatLevel, GroupId, NodeId, ObjectKey,
+    VersioningState, blobs_of,
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
@@ -92,22 +90,11 @@ impl Client {
     }
 
     fn commit(&self, key: &str, size: u64, data: NewData) -> Version {
-        let key = ObjectKey::parse(key).unwrap();
+        let target = sample::target(BUCKET, key);
+        let key = target.key.clone();
         let author = (self.index.level(GroupId::DIRECTORY) >= FormatLevel::Three).then(|| AUTHOR.to_owned());
-        let put = PutObject {
-            target: Target { bucket: BUCKET, key: key.clone() },
-            object: NewObject {
-                size,
-                etag: ETag::of_body([0; 16]),
-                checksum: None,
-                headers: Vec::new(),
-                data,
-            },
-            condition: WriteCondition::default(),
-            entropy: 0,
-            attachments: Attachments::by(author.clone()),
-            parts: Vec::new(),
-        };
+        let put =
+            PutObject { attachments: Attachments::by(author.clone()), ..sample::put(target, size, data) };
         match self.index.apply(GroupId::DIRECTORY, put.into()) {
             Ok(Done::Written(written)) => Version { key, written, author },
             other => panic!("not written: {other:?}"),
@@ -115,14 +102,8 @@ impl Client {
     }
 
     fn remove(&self, version: Version) {
-        let delete = DeleteObject {
-            target: Target { bucket: BUCKET, key: version.key.clone() },
-            version: version.written.shown_id.clone(),
-            condition: None,
-            entropy: 0,
-            author: None,
-            governance: Default::default(),
-        };
+        let target = sample::target(BUCKET, version.key.as_str());
+        let delete = DeleteObject { version: version.written.shown_id.clone(), ..sample::delete(target) };
         self.index.apply(GroupId::DIRECTORY, delete.into()).unwrap();
         self.removed.lock().unwrap().push(version);
     }
@@ -194,26 +175,9 @@ impl Client {
 
 fn make_bucket(index: &Index) {
     let name = BucketName::parse("bucket").unwrap();
-    let owner = || "root".to_owned();
     for body in [
-        CreateBucket {
-            name: name.clone(),
-            owner: owner(),
-            group: GroupId::DIRECTORY,
-            lock: None,
-            settings: vec![],
-            origin: None,
-        }
-        .into(),
-        OpenBucket {
-            bucket: BUCKET,
-            name: name.clone(),
-            owner: owner(),
-            lock: None,
-            settings: vec![],
-            origin: None,
-        }
-        .into(),
+        sample::create_bucket("bucket").into(),
+        sample::open_bucket(BUCKET, "bucket").into(),
         ActivateBucket { name, bucket: BUCKET }.into(),
         PutVersioning { bucket: BUCKET, state: VersioningState::Enabled, mfa_delete: None }.into(),
     ] {

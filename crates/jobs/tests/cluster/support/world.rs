@@ -14,10 +14,9 @@ use esker_index::command::{Reclaim, RegisterNode, SetNodeState};
 use esker_index::outcome::{Done, Step};
 use esker_index::query::{GarbageWork, ListGarbage, PlacementState};
 use esker_jobs::{JobComponents, JobSettings, Jobs, RaftMembers, WalkTiming};
+use esker_rpc::testing::sample;
 use esker_rpc::{Metadata, Proposer, Storage};
-use esker_types::{
-    BlobId, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState, PlacementGroup, Timestamp,
-};
+use esker_types::{BlobId, FormatLevel, GroupId, NodeId, NodeInfo, NodeState, PlacementGroup, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU16, NonZeroUsize};
 use std::sync::{Arc, Mutex};
@@ -148,11 +147,8 @@ impl World {
         let old = self.wires.disks.lock().unwrap().insert(node, Arc::default());
         assert!(old.is_none(), "ids are never reused");
         let info = NodeInfo {
-            address: format!("node-{node}:9100"),
-            roles: NodeRoles::ALL,
-            zone: String::new(),
-            host: format!("host-{node}"),
             weight: 100,
+            ..sample::node_info(&format!("node-{node}:9100"), &format!("host-{node}"))
         };
         self.index.apply(GroupId::DIRECTORY, RegisterNode { node, info }.into()).unwrap();
         self.restart(node);

@@ -92,9 +92,10 @@ async fn run(member: &Member, view: &ClusterView) -> Result<(), ControlError> {
 mod testing {
     use crate::control::status::{Disk, Node};
     use esker_cluster::ClusterView;
-    use esker_cluster::topology::{NodeRecord, Topology};
+    use esker_cluster::topology::NodeRecord;
     use esker_index::records::ErasureRecord;
-    use esker_types::{ClusterSettings, ErasureSettings, NodeId, NodeInfo, NodeRoles, NodeState};
+    use esker_rpc::testing::sample;
+    use esker_types::{ErasureSettings, NodeId, NodeInfo, NodeState};
 
     pub(super) fn settings(mode: &str) -> ErasureSettings {
         ErasureSettings { mode: mode.parse().unwrap(), ..ErasureSettings::default() }
@@ -104,8 +105,7 @@ mod testing {
     pub(super) fn cluster(hosts: &[(&str, u32)], settings: ErasureSettings) -> (ClusterView, Vec<Node>) {
         let numbered = (0..).map(NodeId).zip(hosts);
         let records = numbered.clone().map(|(id, &(host, weight))| {
-            let (address, zone, host) = (String::new(), String::new(), host.to_owned());
-            let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight };
+            let info = NodeInfo { weight, ..sample::node_info("", host) };
             (id, NodeRecord { info, state: NodeState::Active })
         });
         let nodes = numbered.map(|(id, &(host, weight))| {
@@ -120,12 +120,7 @@ mod testing {
                 ..Node::default()
             }
         });
-        let topology = Topology {
-            version: 1,
-            settings: ClusterSettings::default(),
-            nodes: records.collect(),
-            placements: Vec::new(),
-        };
+        let topology = sample::topology(records, []);
         (ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true }), nodes.collect())
     }
 }

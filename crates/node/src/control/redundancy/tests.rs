@@ -3,9 +3,10 @@
 use super::*;
 use crate::control::status::{DataDir, Follower};
 use esker_client::api::cluster::erasure::{CodeUsage, Erasure, NodeShards, Walk};
-use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
+use esker_cluster::topology::Topology;
 use esker_index::records::ErasureRecord;
-use esker_types::{ClusterSettings, ErasureSettings, NodeInfo, NodeRoles, PlacementEpoch, PlacementGroup};
+use esker_rpc::testing::sample;
+use esker_types::ErasureSettings;
 
 fn ids(numbers: &[u64]) -> Vec<NodeId> {
     numbers.iter().copied().map(NodeId).collect()
@@ -32,25 +33,11 @@ fn parts(hosts: &[&str], voters: &[u64], placements: &[&[u64]]) -> (Topology, St
     let machine = |host: &str| host[..1].to_owned();
     let address = |host: &str| if host.contains('/') { host.replace('/', ":9100/") } else { String::new() };
     let nodes = (0..).map(NodeId).zip(hosts);
-    let records = nodes.clone().map(|(id, host)| {
-        let (address, zone, host) = (address(host), String::new(), machine(host));
-        let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 };
-        (id, NodeRecord { info, state: NodeState::Active })
-    });
-    let placements = (0..).zip(placements).map(|(group, replicas)| PlacementState {
-        group: PlacementGroup(group),
-        epoch: PlacementEpoch(1),
-        replicas: ids(replicas),
-        target: Vec::new(),
-        fenced: Vec::new(),
-        copied: Vec::new(),
-    });
-    let topology = Topology {
-        version: 1,
-        settings: ClusterSettings::default(),
-        nodes: records.collect(),
-        placements: placements.collect(),
-    };
+    let records =
+        nodes.clone().map(|(id, host)| sample::node(id.0, NodeState::Active, &address(host), &machine(host)));
+    let placements =
+        (0..).zip(placements).map(|(group, replicas)| sample::placement(group, 1, replicas, &[]));
+    let topology = sample::topology(records, placements);
     let nodes = nodes.map(|(id, host)| Node {
         id: id.to_string(),
         address: address(host),
