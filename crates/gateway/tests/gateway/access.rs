@@ -1,15 +1,13 @@
 //! Who may do what, decided by the policies of buckets; users and their policies are tested with real clients.
 
-use super::support::{Keys, World, people};
+use super::support::{World, people};
 use esker_index::command::{PutTags, Target};
 use esker_types::{BucketId, FormatLevel, ObjectKey};
 
 const ANYBODY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/open/*"}]}"#;
 
 async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     for key in ["open/a", "closed/a"] {
         world.put(&format!("/bucket/{key}"), "x").send().await.expect(200);
     }
@@ -259,9 +257,7 @@ async fn a_bucket_s_new_tags_are_known_by_the_control_api_too() {
 
 #[tokio::test]
 async fn no_policy_is_taken_before_all_gateways_obey_it() {
-    let world = World::start().await;
-    world.metadata.raise_level_to(FormatLevel::Two);
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::Two, None).await;
     let policy = r#"{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/*"}}"#;
     assert_eq!(put_policy(&world, policy).await, 501);
     world.metadata.raise_level();
@@ -329,8 +325,7 @@ async fn a_policy_can_demand_tags_of_new_buckets() {
     let world = world().await;
     let anna = people::user(&world, "anna").await;
     let policy = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:CreateBucket","s3:TagResource"],"Resource":"*","Condition":{"StringEquals":{"aws:RequestTag/team":"a"}}}]}"#;
-    let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-    people::call(&world, &form, Some(&Keys::root())).await.expect(200);
+    people::put_document(&world, "anna", policy).await;
     for (name, team, status) in [("first", "a", 200), ("second", "b", 403), ("third", "", 403)] {
         let tag = format!("<Tags><Tag><Key>team</Key><Value>{team}</Value></Tag></Tags>");
         let tags = if team.is_empty() { String::new() } else { tag };

@@ -3,6 +3,7 @@
 use crate::support::people::{account, call};
 use crate::support::{FakeStorage, Keys, Reply, World};
 use esker_gateway::Acls;
+use esker_types::FormatLevel;
 
 const ALL: &str = "http://acs.amazonaws.com/groups/global/AllUsers";
 
@@ -15,9 +16,7 @@ async fn own(world: &World, ownership: &str) -> u16 {
 
 /// A bucket where lists count, and with nothing that keeps the public out.
 async fn world(ownership: &str) -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     assert_eq!(own(&world, ownership).await, 200);
     world.request("DELETE", "/bucket?publicAccessBlock=").send().await.expect(204);
     world

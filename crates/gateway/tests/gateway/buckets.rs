@@ -67,8 +67,7 @@ async fn a_creation_that_stopped_half_way_is_finished_by_the_next() {
 
 #[tokio::test]
 async fn only_an_empty_bucket_can_be_deleted_and_then_its_name_is_free() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let marker = world.request("DELETE", "/bucket/key").send().await.expect(204);
     let delete = || world.request("DELETE", "/bucket").send();
     assert_eq!(delete().await.error(), (409, "BucketNotEmpty"), "a marker counts");
@@ -91,8 +90,7 @@ async fn only_an_empty_bucket_can_be_deleted_and_then_its_name_is_free() {
 
 #[tokio::test]
 async fn a_deletion_that_stopped_half_way_does_not_keep_the_name() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     world.metadata.after(1, Fault::Full);
     world.request("DELETE", "/bucket").send().await.expect(204);
     assert_eq!(world.get("/bucket").send().await.error(), (404, "NoSuchBucket"), "sealed is gone");
@@ -123,8 +121,7 @@ async fn buckets_are_listed_in_pages() {
 // access 17
 #[tokio::test]
 async fn an_expected_owner_that_is_another_is_refused() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let head =
         |owner: &str| world.request("HEAD", "/bucket").header("x-amz-expected-bucket-owner", owner).send();
     let cluster = esker_gateway::Settings::default().cluster;

@@ -14,9 +14,7 @@ const SIZES: [usize; 3] = [0, 100, 100_000];
 
 /// A gateway that has cached the bucket, and another one.
 async fn gateways() -> (World, World) {
-    let world = World::start().await;
-    world.metadata.raise_level_to(FormatLevel::Five);
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket_at(FormatLevel::Five, Some("Enabled")).await;
     world.put("/bucket/first", "x").send().await.expect(200);
     let other = world.second().await;
     (world, other)

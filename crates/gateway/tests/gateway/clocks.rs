@@ -1,15 +1,14 @@
 //! Clocks that are set back revive no access.
 
 use crate::forms::Form;
-use crate::support::people::{call, put_policy, user};
+use crate::support::people::{call, put_document, put_policy, user};
 use crate::support::{Keys, Reply, World};
+use esker_types::FormatLevel;
 use serde_json::json;
 use std::time::Duration;
 
 async fn with_user() -> (World, Keys) {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     let anna = user(&world, "anna").await;
     put_policy(&world, "anna", "Allow", "*").await;
     (world, anna)
@@ -60,8 +59,7 @@ async fn a_date_condition_must_hold_by_both_times() {
         let condition = json!({ operator: { "aws:CurrentTime": date } });
         let allow = json!({ "Effect": "Allow", "Action": "*", "Resource": "*", "Condition": condition });
         let policy = json!({ "Version": "2012-10-17", "Statement": [allow] });
-        let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-        call(&world, &form, Some(&Keys::root())).await.expect(200);
+        put_document(&world, "anna", policy).await;
         world.get("/bucket").signed_by(&anna).send().await.expect(status);
         call(&world, "Action=ListUsers", Some(&anna)).await.expect(status);
     }

@@ -4,8 +4,7 @@ use crate::support::World;
 
 #[tokio::test]
 async fn conditions_on_reads_follow_rfc_9110() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let put = world.put("/bucket/key", "hello").header("cache-control", "no-cache").send().await.expect(200);
     let etag = put.header("etag").unwrap();
     let (now, before, after) =
@@ -52,8 +51,7 @@ async fn conditions_on_reads_follow_rfc_9110() {
 
 #[tokio::test]
 async fn conditions_on_writes_are_decided_where_writes_are_ordered() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let put = |name: &'static str, value: String| world.put("/bucket/key", "x").header(name, value).send();
     // s3-rules 8
     assert_eq!(put("if-match", "*".into()).await.error(), (404, "NoSuchKey"));

@@ -1,12 +1,10 @@
 //! A bucket's configurations: what clients are told of one that nobody configured, and what is kept.
 
 use crate::support::World;
+use esker_types::FormatLevel;
 
 async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
-    world
+    World::with_bucket_at(FormatLevel::NEWEST, None).await
 }
 
 // object-api, "What clients read although nobody configured it"
@@ -250,8 +248,7 @@ async fn an_acl_can_only_say_what_is_the_case() {
 
 #[tokio::test]
 async fn nothing_is_kept_before_an_upgrade_is_finished() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let ownership =
         "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>";
     let put = || world.configure("/bucket?ownershipControls=", ownership).send();

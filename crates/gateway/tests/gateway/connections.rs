@@ -3,6 +3,7 @@
 use crate::bytes;
 use crate::support::client::{Connection, RequestBuilder};
 use crate::support::{FakeStorage, World};
+use crate::upload_steps::one_part;
 use esker_index::command::{CommandBody, DataCommand};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -131,8 +132,7 @@ async fn at_the_limit_silent_and_idle_connections_make_room_and_a_busy_one_finis
 
 #[tokio::test]
 async fn one_connection_serves_many_requests() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let mut connection = world.connect().await;
     for n in 0..3u8 {
         let body = vec![n; 1000];
@@ -186,8 +186,7 @@ async fn a_reply_that_nobody_takes_is_cut_off_while_its_http_2_connection_goes_o
 
 #[tokio::test]
 async fn http_2_is_spoken_to_clients_that_know_it() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let body = bytes((8 << 20) + 5);
     world.put("/bucket/key", body.clone()).send().await.expect(200);
     let stream = TcpStream::connect(world.address).await.unwrap();
@@ -230,9 +229,7 @@ async fn complete(host: &impl Fn(RequestBuilder) -> RequestBuilder, world: &Worl
     let created = host(world.request("POST", "/a%20b?uploads=")).send().await.expect(200);
     let id = created.element("UploadId").unwrap();
     let part = host(world.put(&format!("/a%20b?partNumber=1&uploadId={id}"), "x")).send().await.expect(200);
-    let etag = part.header("etag").unwrap();
-    let parts = format!("<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>");
-    let document = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>");
+    let document = one_part(part.header("etag").unwrap());
     let complete = world.request("POST", &format!("/a%20b?uploadId={id}")).body(document);
     let done = host(complete).send().await.expect(200);
     done.element("Location").unwrap().to_owned()

@@ -3,12 +3,11 @@
 use crate::bytes;
 use crate::support::World;
 use esker_env::Clock as _;
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 
 #[tokio::test]
 async fn a_copy_inside_a_group_moves_no_data_and_keeps_what_it_copies() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     world.bucket("other", None).await;
     let body = bytes(1 << 20);
     let put = world.put("/bucket/key", body.clone()).header("x-amz-meta-a", "b").send().await.expect(200);
@@ -34,8 +33,7 @@ async fn a_copy_inside_a_group_moves_no_data_and_keeps_what_it_copies() {
 
 #[tokio::test]
 async fn a_version_is_restored_by_copying_it_to_its_own_key() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let old = world.put("/bucket/key", "old").send().await.expect(200);
     let old = old.header("x-amz-version-id").unwrap();
     world.put("/bucket/key", "new").send().await.expect(200);
@@ -52,8 +50,7 @@ async fn a_version_is_restored_by_copying_it_to_its_own_key() {
 
 #[tokio::test]
 async fn sources_that_are_not_objects_are_refused() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     world.put("/bucket/key", "x").send().await.expect(200);
     let marker = world.request("DELETE", "/bucket/key").send().await.expect(204);
     let marker = marker.header("x-amz-version-id").unwrap();
@@ -97,8 +94,7 @@ async fn a_copy_across_groups_moves_the_bytes() {
 
 #[tokio::test]
 async fn a_copy_that_asks_for_another_checksum_gets_it() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", "123456789").send().await.expect(200);
     let copy = world.request("PUT", "/bucket/copy").header("x-amz-copy-source", "bucket/key");
     let copied = copy.header("x-amz-checksum-algorithm", "CRC32").send().await.expect(200);
@@ -108,8 +104,7 @@ async fn a_copy_that_asks_for_another_checksum_gets_it() {
 // s3-rules 3
 #[tokio::test]
 async fn a_source_that_was_not_modified_is_not_copied_though_the_clock_here_is_behind() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", "x").send().await.expect(200);
     let read = world.get("/bucket/key").send().await.expect(200);
     let date = read.header("last-modified").unwrap();
@@ -121,9 +116,7 @@ async fn a_source_that_was_not_modified_is_not_copied_though_the_clock_here_is_b
 
 #[tokio::test]
 async fn from_format_level_2_on_a_copy_tells_its_null_version_and_the_condition_that_failed() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", Some("Suspended")).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, Some("Suspended")).await;
     let put = world.put("/bucket/key", "x").send().await.expect(200);
     assert_eq!(put.header("x-amz-version-id"), None, "S3 shows it for copies alone");
     let copy = || world.request("PUT", "/bucket/copy").header("x-amz-copy-source", "bucket/key");

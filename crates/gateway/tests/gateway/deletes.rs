@@ -2,7 +2,7 @@
 
 use crate::support::{Reply, World};
 use esker_s3::checksum::{ChecksumState, to_text};
-use esker_types::ChecksumAlgorithm;
+use esker_types::{ChecksumAlgorithm, FormatLevel};
 
 async fn delete(world: &World, entries: &str) -> Reply {
     let body = format!("<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{entries}</Delete>");
@@ -17,8 +17,7 @@ fn entry(key: &str) -> String {
 
 #[tokio::test]
 async fn each_entry_has_its_own_outcome_in_the_order_of_the_request() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let put = world.put("/bucket/a", "x").send().await.expect(200);
     let version = put.header("x-amz-version-id").unwrap();
     let entries = [
@@ -43,8 +42,7 @@ async fn each_entry_has_its_own_outcome_in_the_order_of_the_request() {
 
 #[tokio::test]
 async fn a_quiet_request_hears_of_failures_only() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let bad = "<Object><Key>b</Key><VersionId>bad</VersionId></Object>";
     let reply = delete(&world, &format!("<Quiet>true</Quiet>{}{bad}", entry("a"))).await.expect(200);
     assert_eq!((reply.elements("Key"), reply.elements("Code")), (vec!["b"], vec!["NoSuchVersion"]));
@@ -52,8 +50,7 @@ async fn a_quiet_request_hears_of_failures_only() {
 
 #[tokio::test]
 async fn a_thousand_keys_go_at_once_and_one_more_is_too_many() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let entries: String = (0..1000).map(|n| entry(&format!("key-{n}"))).collect();
     let reply = delete(&world, &entries).await.expect(200);
     let expected: Vec<String> = (0..1000).map(|n| format!("key-{n}")).collect();
@@ -65,9 +62,7 @@ async fn a_thousand_keys_go_at_once_and_one_more_is_too_many() {
 /// Groups of level 3 remove them with one command, which tells no less of each.
 #[tokio::test]
 async fn versions_of_many_keys_go_together_and_each_has_its_outcome() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, Some("Enabled")).await;
     let mut ids = Vec::new();
     for key in ["a", "b", "a", "a"] {
         let put = world.put(&format!("/bucket/{key}"), "x").send().await.expect(200);

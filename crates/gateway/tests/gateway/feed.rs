@@ -1,7 +1,7 @@
 //! The change feed over HTTP: its pages, its readers and their permissions (changes 1–4, 8).
 
 use crate::forms::Form;
-use crate::support::people::{account, call, put_policy, user};
+use crate::support::people::{account, put_document, put_policy, user};
 use crate::support::{FakeStorage, Keys, Reply, World};
 use esker_client::api::feed::{Change, Feed, PageEnd};
 use esker_gateway::Settings;
@@ -39,8 +39,7 @@ pub async fn limited_user(world: &World) -> Keys {
         { "Effect": "Allow", "Action": "s3:ListBucketVersions", "Resource": "*",
           "Condition": { "StringLike": { "s3:prefix": "anna/*" } } },
     ] });
-    let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-    call(world, &form, Some(&Keys::root())).await.expect(200);
+    put_document(world, "anna", policy).await;
     keys
 }
 
@@ -220,9 +219,7 @@ async fn bad_input_is_refused() {
 
 #[tokio::test]
 async fn the_feed_needs_a_finished_upgrade() {
-    let world = World::start().await;
-    world.metadata.raise_level_to(FormatLevel::Four);
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket_at(FormatLevel::Four, Some("Enabled")).await;
     put(&world, "key").await;
     for (method, query) in [
         ("GET", "esker-changes="),

@@ -4,6 +4,7 @@ use crate::bytes;
 use crate::support::client::{REGION, RequestBuilder};
 use crate::support::{Keys, Reply, World, people};
 use esker_s3::auth::{CredentialScope, SigningKey};
+use esker_types::FormatLevel;
 
 /// Base64, as whoever makes the form encodes its policy.
 fn base64(text: &str) -> String {
@@ -67,8 +68,7 @@ const KEY: &str = r#"["starts-with", "$key", "user/"]"#;
 
 #[tokio::test]
 async fn a_form_stores_what_its_policy_allows() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     // Larger than a blob's first piece, and than what is kept in the index.
     let file = bytes(700_000);
     let conditions =
@@ -88,8 +88,7 @@ async fn a_form_stores_what_its_policy_allows() {
 
 #[tokio::test]
 async fn the_form_chooses_the_reply() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let send = async |name: &'static str, value: &'static str| {
         let conditions = format!("{KEY}, [\"starts-with\", \"${name}\", \"\"]");
         let fields = vec![("key", "user/k"), (name, value)];
@@ -108,8 +107,7 @@ async fn the_form_chooses_the_reply() {
 
 #[tokio::test]
 async fn what_the_policy_does_not_allow_stores_nothing() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let size = format!("{KEY}, [\"content-length-range\", 2, 100000]");
     let key = ("key", "user/k");
     for (conditions, fields, length, expected) in [
@@ -145,9 +143,7 @@ async fn what_the_policy_does_not_allow_stores_nothing() {
 // access 27
 #[tokio::test]
 async fn a_policy_knows_how_old_a_form_is() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     let upload = || Form { conditions: KEY, fields: vec![("key", "user/a")], file: b"x".to_vec() };
     for (minutes, status) in [(10, 204), (3, 403)] {
         let policy = format!(
@@ -162,9 +158,7 @@ async fn a_policy_knows_how_old_a_form_is() {
 // access 6
 #[tokio::test]
 async fn a_user_who_was_just_added_elsewhere_can_send_one() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     // So that the gateway has looked, and will not again within a second.
     world.get("/bucket").signed_by(&people::user(&world, "first").await).send().await.expect(403);
     let second = world.second().await;

@@ -1,14 +1,14 @@
 //! Headers that can't be understood are refused, not dropped.
 
 use crate::support::World;
+use esker_types::FormatLevel;
 
 const MD5_OF_NOTHING: &str = "1B2M2Y8AsgTpgAmY7PhCfg==";
 
 // s3-rules 13
 #[tokio::test]
 async fn a_header_that_is_not_ascii_or_contradicts_itself_is_refused() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/source", "x").send().await.expect(200);
     for (request, name, value, other) in [
         ("PUT /bucket/new", "x-amz-acl", "bucket-owner-full-control", "private"),
@@ -41,8 +41,7 @@ async fn a_header_that_is_not_ascii_or_contradicts_itself_is_refused() {
 
 #[tokio::test]
 async fn a_read_ignores_what_http_says_to_ignore_and_a_harmless_repetition() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", "hello").send().await.expect(200);
     for name in ["range", "if-modified-since", "if-unmodified-since", "if-none-match"] {
         assert_eq!(world.get("/bucket/key").header(name, "ü").send().await.expect(200).text(), "hello");
@@ -78,8 +77,7 @@ async fn a_bucket_is_created_only_if_it_is_clear_whether_it_has_object_lock() {
 #[tokio::test]
 async fn a_second_payload_hash_must_agree_with_the_first() {
     const HASH: &str = "x-amz-content-sha256";
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let policy = r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::bucket/*"}}"#;
     world.metadata.raise_level();
     world.request("DELETE", "/bucket?publicAccessBlock=").send().await.expect(204);
@@ -95,9 +93,7 @@ async fn a_second_payload_hash_must_agree_with_the_first() {
 #[tokio::test]
 async fn a_tagging_directive_may_be_repeated() {
     const DIRECTIVE: &str = "x-amz-tagging-directive";
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     world.put("/bucket/source", "x").send().await.expect(200);
     let copy = world.put("/bucket/new", "").header("x-amz-copy-source", "bucket/source");
     let copy = copy.header("x-amz-tagging", "a=b").header(DIRECTIVE, "REPLACE").header(DIRECTIVE, "REPLACE");
@@ -107,9 +103,7 @@ async fn a_tagging_directive_may_be_repeated() {
 
 #[tokio::test]
 async fn a_deny_sees_a_referer_or_user_agent_that_is_not_ascii() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     world.put("/bucket/key", "x").send().await.expect(200);
     for (key, name) in [("aws:Referer", "referer"), ("aws:UserAgent", "user-agent")] {
         let policy = serde_json::json!({ "Statement": [{

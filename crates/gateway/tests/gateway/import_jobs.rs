@@ -4,7 +4,7 @@ use crate::bytes;
 use crate::support::people::{put_policy, user};
 use crate::support::source::URL;
 use crate::support::world::NOW;
-use crate::support::{Fault, Keys, Reply, World};
+use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
 use esker_client::source::{Configuration, NULL_ID, SourceEncryption, SourceVersion};
 use esker_index::command::{CommandBody, FinishFilling, Guard, RecordLoss};
 use esker_index::query::ListJobs;
@@ -17,7 +17,6 @@ use esker_seal::{CipherKey, EncryptionMode};
 use esker_types::{BucketName, ETag, GroupId, ObjectKey, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
-use std::time::Duration;
 
 const EMPTY: &str = "start&kind=empty&bucket=bucket";
 const SIZE: usize = 100_000;
@@ -50,8 +49,7 @@ async fn ask(world: &World, keys: &Keys, method: &'static str, query: &str) -> R
 }
 
 fn id_of(reply: Reply) -> String {
-    let job: Value = serde_json::from_slice(&reply.expect(200).body).unwrap();
-    job["id"].as_str().unwrap().to_owned()
+    parsed(reply)["id"].as_str().unwrap().to_owned()
 }
 
 /// Starts `import-VERB` with these flags set, and returns its id.
@@ -66,23 +64,16 @@ async fn start(world: &World, verb: &str, flags: &[&str]) -> String {
 
 /// Waits until no job runs. It uses no socket, so it also works while time is paused.
 async fn settle(world: &World) {
-    let poll = async {
-        loop {
-            let jobs = world.objects.metadata.ask(GroupId::DIRECTORY, ListJobs { with_ended: false }).await;
-            if jobs.unwrap().iter().all(|job| job.state != JobState::Running) {
-                return;
-            }
-            // sleep: a job's end shows only in its row
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+    let list = || async {
+        world.objects.metadata.ask(GroupId::DIRECTORY, ListJobs { with_ended: false }).await.unwrap()
     };
-    tokio::time::timeout(Duration::from_secs(60), poll).await.unwrap();
+    ask_until(list, |jobs| jobs.iter().all(|job| job.state != JobState::Running)).await;
 }
 
 /// A job, once it has stopped running.
 async fn stopped(world: &World, keys: &Keys, id: &str) -> Value {
     settle(world).await;
-    serde_json::from_slice(&ask(world, keys, "GET", &format!("show&id={id}")).await.expect(200).body).unwrap()
+    parsed(ask(world, keys, "GET", &format!("show&id={id}")).await)
 }
 
 async fn import(world: &World, verb: &str, flags: &[&str]) -> Value {

@@ -1,7 +1,7 @@
 //! `/_esker/Jobs`: who sees and steers which jobs, and what emptying a bucket leaves alone.
 
-use crate::support::people::{call, put_policy, user};
-use crate::support::{Fault, Keys, Reply, World};
+use crate::support::people::{call, put_document, put_policy, user};
+use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
 use esker_index::command::{
     BatchChange, CommandBody, CreateBatchJob, Guard, PutVersioning, SetErasure, StartJob,
 };
@@ -15,9 +15,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 async fn world(versioning: Option<&str>, keys: &[&str]) -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", versioning).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, versioning).await;
     for key in keys {
         world.put(&format!("/bucket/{key}"), "old").send().await.expect(200);
     }
@@ -27,10 +25,6 @@ async fn world(versioning: Option<&str>, keys: &[&str]) -> World {
 async fn ask(world: &World, keys: &Keys, method: &'static str, query: &str) -> Reply {
     let target = format!("/_esker/Jobs?action={}", query.replace(':', "%3A").replace('/', "%2F"));
     world.request(method, &target).signed_by(keys).send().await
-}
-
-fn parsed(reply: Reply) -> Value {
-    serde_json::from_str(reply.expect(200).text()).unwrap()
 }
 
 async fn listed(world: &World, keys: &Keys, query: &str) -> Vec<String> {
@@ -86,17 +80,8 @@ async fn an_account_has_a_limited_number_of_unfinished_batch_jobs() {
 
 /// A job, once it has stopped running.
 pub async fn stopped(world: &World, id: &str) -> Value {
-    let poll = async {
-        loop {
-            let job = parsed(ask(world, &Keys::root(), "GET", &format!("show&id={id}")).await);
-            if job["state"] != "running" {
-                return job;
-            }
-            // sleep: clients learn of a job's end only by asking
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), poll).await.unwrap()
+    let show = || async { parsed(ask(world, &Keys::root(), "GET", &format!("show&id={id}")).await) };
+    ask_until(show, |job| job["state"] != "running").await
 }
 
 /// Starts to empty a prefix. A full disk pauses the job after it was claimed, before it removes anything.
@@ -125,8 +110,7 @@ async fn tenant(world: &World, name: &str, denied: &str) -> Keys {
         { "Effect": "Allow", "Action": "s3:ListBucketVersions", "Resource": "*",
           "Condition": { "StringLike": { "s3:prefix": format!("{name}/*") } } },
     ]});
-    let form = format!("Action=PutUserPolicy&UserName={name}&PolicyName=p&PolicyDocument={policy}");
-    call(world, &form, Some(&Keys::root())).await.expect(200);
+    put_document(world, name, policy).await;
     keys
 }
 

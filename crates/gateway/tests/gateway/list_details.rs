@@ -3,16 +3,14 @@
 use crate::support::client::RequestBuilder;
 use crate::support::people::{account, put_policy, user};
 use crate::support::{Keys, Reply, World};
+use esker_types::FormatLevel;
 
 const OBJECTS: &str = "/bucket?list-type=2&metadata=true";
 const VERSIONS: &str = "/bucket?versions=&metadata=true";
 const COLOR: &str = "X-Amz-Meta-Color";
 
 async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", Some("Enabled")).await;
-    world
+    World::with_bucket_at(FormatLevel::NEWEST, Some("Enabled")).await
 }
 
 fn colored(world: &World, key: &str, color: &str) -> RequestBuilder {

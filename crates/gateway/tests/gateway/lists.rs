@@ -3,8 +3,7 @@
 use crate::support::World;
 
 async fn filled() -> World {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     for key in ["a", "b/1", "b/2", "c", "d%20e"] {
         world.put(&format!("/bucket/{key}"), "x").send().await.expect(200);
         world.put(&format!("/bucket/{key}"), "xy").send().await.expect(200);

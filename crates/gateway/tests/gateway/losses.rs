@@ -6,12 +6,10 @@ use crate::support::people::{put_policy, user};
 use esker_index::command::{CommandBody, DataCommand, RecordLoss};
 use esker_index::records::LossState;
 use esker_rpc::StorageError;
-use esker_types::BlobId;
+use esker_types::{BlobId, FormatLevel};
 
 async fn world_with(size: usize) -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     world.put("/bucket/key", bytes(size)).send().await.expect(200);
     world
 }

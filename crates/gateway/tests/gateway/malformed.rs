@@ -5,8 +5,7 @@ use crate::support::World;
 
 #[tokio::test]
 async fn requests_without_a_right_signature_are_refused() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let denied = world.get("/bucket/key").send_anonymously().await;
     assert_eq!(
         (denied.error(), denied.header("x-amz-bucket-region")),
@@ -61,8 +60,7 @@ async fn an_error_names_the_resource_and_the_request() {
 
 #[tokio::test]
 async fn what_s3_has_and_esker_has_not_is_501_and_never_something_else() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", "x").send().await.expect(200);
     for (method, target) in
         [("DELETE", "/bucket/key?acl="), ("GET", "/bucket/key?torrent="), ("POST", "/bucket/key?restore=")]
@@ -76,8 +74,7 @@ async fn what_s3_has_and_esker_has_not_is_501_and_never_something_else() {
 // s3-rules 9
 #[tokio::test]
 async fn limits_of_keys_bodies_and_headers_are_told_as_s3_errors() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let long = format!("/bucket/{}", "k".repeat(1025));
     assert_eq!(world.put(&long, "x").send().await.error(), (400, "KeyTooLongError"));
     let metadata = world.put("/bucket/key", "x").header("x-amz-meta-a", "v".repeat(2048)).send().await;
@@ -99,8 +96,7 @@ async fn limits_of_keys_bodies_and_headers_are_told_as_s3_errors() {
 
 #[tokio::test]
 async fn a_compressed_transfer_is_refused_rather_than_stored_compressed() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     for (codings, status) in [("gzip, chunked", 501), ("chunked", 200)] {
         let request = world.put("/bucket/key", "").payload("UNSIGNED-PAYLOAD");
         let mut connection = world.connect().await;
@@ -128,8 +124,7 @@ async fn a_client_that_sends_its_whole_body_first_still_reads_the_error() {
 
 #[tokio::test]
 async fn a_client_that_asks_before_it_sends_is_refused_without_being_told_to_go_on() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let ask = |path: &str| world.put(path, "").payload("UNSIGNED-PAYLOAD").header("expect", "100-continue");
     // Refused by the head, by the operation before it reads, and by the signature.
     let mut unsigned = ask("/bucket/key").head(Some(3));
@@ -162,8 +157,7 @@ async fn a_client_that_asks_before_it_sends_is_refused_without_being_told_to_go_
 
 #[tokio::test]
 async fn bytes_that_are_no_http_end_the_connection_and_nothing_else() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     for garbage in
         [&b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n"[..], b"GET\r\n\r\n", b"\0\0\0\0\r\n\r\n"]
     {

@@ -29,8 +29,7 @@ async fn complete(world: &World, key: &str, id: &str, parts: &[(u16, &str)]) -> 
 
 #[tokio::test]
 async fn parts_become_one_object_and_a_replay_gets_the_same_reply() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let id = create(&world, "key").await;
     let (first, last) = (bytes(PART), bytes(1000));
     upload(&world, "key", &id, 7, bytes(10)).await;
@@ -83,8 +82,7 @@ async fn parts_become_one_object_and_a_replay_gets_the_same_reply() {
 
 #[tokio::test]
 async fn a_failed_complete_says_why_and_leaves_the_upload() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let id = create(&world, "key").await;
     let a = upload(&world, "key", &id, 1, bytes(10)).await;
     let b = upload(&world, "key", &id, 2, bytes(20)).await;
@@ -117,8 +115,7 @@ async fn a_failed_complete_says_why_and_leaves_the_upload() {
 
 #[tokio::test]
 async fn an_upload_that_is_not_there_is_404_whatever_is_asked_of_it() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let id = create(&world, "key").await;
     let aborted = create(&world, "key").await;
     world.request("DELETE", &format!("/bucket/key?uploadId={aborted}")).send().await.expect(204);
@@ -144,8 +141,7 @@ async fn an_upload_that_is_not_there_is_404_whatever_is_asked_of_it() {
 
 #[tokio::test]
 async fn an_upload_with_a_chosen_checksum_requires_it_of_its_parts() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let created = world.request("POST", "/bucket/key?uploads=").header("x-amz-checksum-algorithm", "CRC32");
     let created = created.send().await.expect(200);
     assert_eq!(created.header("x-amz-checksum-algorithm"), Some("CRC32"));
@@ -164,8 +160,7 @@ async fn an_upload_with_a_chosen_checksum_requires_it_of_its_parts() {
 
 #[tokio::test]
 async fn parts_and_uploads_are_listed_in_pages() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let id = create(&world, "b").await;
     for number in [1, 5, 70] {
         upload(&world, "b", &id, number, bytes(10)).await;
@@ -195,8 +190,7 @@ async fn parts_and_uploads_are_listed_in_pages() {
 // s3-rules 12
 #[tokio::test]
 async fn a_part_can_be_copied_from_a_range_of_one_version() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let body = bytes((8 << 20) + 100);
     let old = world.put("/bucket/source", body.clone()).send().await.expect(200);
     let old = old.header("x-amz-version-id").unwrap();

@@ -1,7 +1,7 @@
 //! A bucket's notification rules: how they are put and read, who may put them, and what a queue then gets (changes 7–9, 11).
 
 use crate::feed::{bucket_policy, put, world};
-use crate::support::people::{account, call, user};
+use crate::support::people::{account, call, put_document, user};
 use crate::support::{Keys, Reply, World};
 use esker_gateway::Settings;
 use esker_index::command::TargetChange;
@@ -130,8 +130,7 @@ async fn a_user_subscribes_only_their_own_folder_and_target() {
         { "Effect": "Allow", "Action": "s3:ListBucketVersions", "Resource": "*",
           "Condition": { "StringLike": { "s3:prefix": "anna/*" } } },
     ] });
-    let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-    call(&world, &form, Some(&Keys::root())).await.expect(200);
+    put_document(&world, "anna", policy).await;
 
     let own = rule("a", &arn("jobs"), "anna/");
     set(&world, &anna, &own, false).await.expect(200);

@@ -14,8 +14,7 @@ fn is_discard(body: &CommandBody) -> bool {
 
 #[tokio::test]
 async fn a_lost_reply_is_asked_for_again_and_the_write_happens_once() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     for (size, path) in [(10, "/bucket/small"), (1 << 20, "/bucket/large")] {
         world.metadata.inject([Fault::AppliedReplyLost, Fault::Unavailable, Fault::Lost]);
         let put = world.put(path, bytes(size)).send().await.expect(200);
@@ -28,16 +27,14 @@ async fn a_lost_reply_is_asked_for_again_and_the_write_happens_once() {
 
 #[tokio::test]
 async fn a_leader_that_comes_back_soon_is_waited_for() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.metadata.inject([Fault::Unavailable, Fault::Unavailable, Fault::Unavailable]);
     world.put("/bucket/key", "x").send().await.expect(200);
 }
 
 #[tokio::test]
 async fn a_write_that_was_certainly_not_applied_gives_its_data_up() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.metadata.inject([Fault::Full]);
     assert_eq!(world.put("/bucket/key", bytes(1 << 20)).send().await.error(), (507, "InsufficientStorage"));
     world.metadata.until(is_discard).await;
@@ -59,8 +56,7 @@ async fn without_a_leader_the_client_is_told_to_come_back_and_the_data_is_given_
 
 #[tokio::test]
 async fn a_write_whose_outcome_stays_unknown_is_never_given_up() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.metadata.inject([Fault::Lost; 200]);
     // Pauses add up to the command's whole life; they pass at once, since nothing else happens meanwhile.
     tokio::time::pause();
@@ -73,8 +69,7 @@ async fn a_write_whose_outcome_stays_unknown_is_never_given_up() {
 
 #[tokio::test]
 async fn a_client_that_goes_away_after_its_body_has_its_write_settled_all_the_same() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.metadata.inject([Fault::Unavailable, Fault::Unavailable]);
     let request = world.put("/bucket/key", "").payload("UNSIGNED-PAYLOAD");
     let mut connection = world.connect().await;

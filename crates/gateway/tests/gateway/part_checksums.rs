@@ -1,6 +1,8 @@
 //! What CompleteMultipartUpload can check of the whole, at each format level of the index.
 
 use crate::support::{Reply, World};
+use crate::upload_steps::one_part;
+use esker_types::FormatLevel;
 
 /// A body; its check values from the CRC catalogue in base64, each with a wrong one.
 const BODY: &str = "123456789";
@@ -24,18 +26,14 @@ async fn complete(world: &World, part: Option<(&str, &str)>, whole: Option<(&str
 /// Completes an upload of one part, with or without a checksum of the whole.
 async fn finish(world: &World, id: &str, etag: &str, whole: Option<(&str, &str)>) -> Reply {
     let stated = |algorithm: &str| format!("x-amz-checksum-{algorithm}");
-    let document = format!(
-        "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>"
-    );
-    let post = world.request("POST", &format!("/bucket/key?uploadId={id}")).body(document);
+    let post = world.request("POST", &format!("/bucket/key?uploadId={id}")).body(one_part(etag));
     whole.into_iter().fold(post, |post, (name, value)| post.header(&stated(name), value)).send().await
 }
 
 // s3-rules 16
 #[tokio::test]
 async fn a_checksum_of_the_whole_is_checked_or_refused_whatever_the_parts_were_sent_with() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     for several in [false, true] {
         if several {
             world.metadata.raise_level();
@@ -65,9 +63,7 @@ async fn a_checksum_of_the_whole_is_checked_or_refused_whatever_the_parts_were_s
 // s3-rules 16
 #[tokio::test]
 async fn a_part_that_is_copied_has_every_checksum_that_combines() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     world.put("/bucket/source", format!("ab{BODY}c")).send().await.expect(200);
     for (algorithm, right, wrong) in CRCS {
         let created = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
@@ -85,9 +81,7 @@ async fn a_part_that_is_copied_has_every_checksum_that_combines() {
 // s3-rules 17
 #[tokio::test]
 async fn a_repeated_complete_is_held_to_what_was_stored() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     let created = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
     let id = created.element("UploadId").unwrap();
     let put = world.put(&format!("/bucket/key?partNumber=1&uploadId={id}"), BODY).send().await.expect(200);

@@ -3,6 +3,7 @@
 use crate::support::people::{put_policy, user};
 use crate::support::world::NOW;
 use crate::support::{Reply, World};
+use esker_types::FormatLevel;
 use std::time::Duration;
 
 const ID: &str = "x-amz-version-id";
@@ -13,10 +14,7 @@ fn id(reply: &Reply) -> String {
 
 /// A group that keeps pasts, and a bucket that keeps versions.
 async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", Some("Enabled")).await;
-    world
+    World::with_bucket_at(FormatLevel::NEWEST, Some("Enabled")).await
 }
 
 /// The number of the bucket's last change.

@@ -11,6 +11,7 @@ use esker_s3::request::operation::{
     UndoAction, UndoJobs,
 };
 use esker_s3::request::{Caller, Hosting, Operation, Request, RequestHead};
+use esker_types::FormatLevel;
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
 /// Who may do something that no policy allows.
@@ -283,9 +284,7 @@ pub struct Scene {
 
 impl Scene {
     pub async fn new() -> Scene {
-        let world = World::start().await;
-        world.metadata.raise_level();
-        world.bucket("bucket", None).await;
+        let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
         world.put("/bucket/key", "x").send().await.expect(200);
         let (powerless, denied) = (user(&world, "powerless").await, user(&world, "denied").await);
         for name in ["powerless", "denied"] {

@@ -6,8 +6,7 @@ use esker_rpc::StorageError;
 
 #[tokio::test]
 async fn an_object_comes_back_as_it_was_put_whatever_its_size() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     for size in [0, 1, 16 << 10, (16 << 10) + 1, 1 << 20, 8 << 20, (16 << 20) + 3] {
         let body = bytes(size);
         let put = world.put("/bucket/key", body.clone()).send().await.expect(200);
@@ -25,8 +24,7 @@ async fn an_object_comes_back_as_it_was_put_whatever_its_size() {
 
 #[tokio::test]
 async fn stored_headers_come_back_and_can_be_overridden() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let put =
         world.put("/bucket/key", "x").header("content-type", "text/plain").header("x-amz-meta-Name", "value");
     let put = put.header("content-encoding", "aws-chunked,gzip").header("expires", "soon");
@@ -62,8 +60,7 @@ async fn stored_headers_come_back_and_can_be_overridden() {
 // s3-rules 4 and 6
 #[tokio::test]
 async fn ranges_across_blobs_are_exact() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let size = (8 << 20) + 1000;
     let body = bytes(size);
     world.put("/bucket/key", body.clone()).send().await.expect(200);
@@ -105,8 +102,7 @@ async fn ranges_across_blobs_are_exact() {
 
 #[tokio::test]
 async fn checksums_come_back_on_whole_replies_that_ask_for_them() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     // The CRC-32 of "123456789" (its catalogue's check value) in base64.
     let put = world.put("/bucket/key", "123456789").header("x-amz-checksum-crc32", "y/Q5Jg==");
     let put = put.send().await.expect(200);
@@ -125,8 +121,7 @@ async fn checksums_come_back_on_whole_replies_that_ask_for_them() {
 
 #[tokio::test]
 async fn a_blob_that_is_missing_is_an_error_before_the_first_byte() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", bytes(1 << 20)).send().await.expect(200);
     // Once may be a version that was replaced since it was looked up; so it is looked up again.
     world.storage.fail_reads([StorageError::NotFound]);

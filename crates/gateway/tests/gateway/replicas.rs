@@ -33,8 +33,7 @@ fn committed_late(world: &World) -> Vec<Vec<u64>> {
 
 #[tokio::test]
 async fn nodes_that_were_late_with_any_blob_are_named_once_in_the_commit() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.storage.find_late([vec![9, 7], vec![], vec![7, 3]]);
     world.put("/bucket/key", bytes(SIZE)).send().await.expect(200);
     world.put("/bucket/key", bytes(SIZE)).send().await.expect(200);
@@ -43,8 +42,7 @@ async fn nodes_that_were_late_with_any_blob_are_named_once_in_the_commit() {
 
 #[tokio::test]
 async fn nodes_that_were_late_with_a_part_or_a_copied_part_are_named_in_its_commit() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/source", bytes(SIZE)).send().await.expect(200);
     let begun = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
     let part = |number: u16| {
@@ -78,8 +76,7 @@ async fn what_cannot_be_stored_now_is_503_leaves_nothing_behind_and_may_be_sent_
         StorageError::Stale(PlacementEpoch(3)),
         StorageError::Failed("injected".to_owned()),
     ] {
-        let world = World::start().await;
-        world.bucket("bucket", None).await;
+        let world = World::with_bucket(None).await;
         world.storage.refuse(Some(error));
         let refused = world.put("/bucket/key", bytes(SIZE)).send().await;
         assert_eq!(refused.error(), (503, "ServiceUnavailable"));
@@ -93,8 +90,7 @@ async fn what_cannot_be_stored_now_is_503_leaves_nothing_behind_and_may_be_sent_
 
 #[tokio::test]
 async fn what_cannot_be_read_while_nodes_are_away_is_503() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", bytes(SIZE)).send().await.expect(200);
     let away = || StorageError::Unavailable("injected".to_owned());
     world.storage.fail_reads([away()]);
@@ -109,8 +105,7 @@ async fn what_cannot_be_read_while_nodes_are_away_is_503() {
 
 #[tokio::test]
 async fn what_is_damaged_everywhere_is_500_after_a_second_look() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", bytes(1 << 20)).send().await.expect(200);
     let corrupt = || StorageError::Corrupt("injected".to_owned());
     world.storage.fail_reads([corrupt()]);

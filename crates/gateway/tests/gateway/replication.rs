@@ -1,6 +1,6 @@
 //! Replication rules: who may set them, and as whom objects are read. A second gateway is the destination.
 
-use crate::support::people::{account, call, user};
+use crate::support::people::{account, put_document, user};
 use crate::support::{Keys, Reply, World};
 use esker_index::command::{ChangeDelivery, CommandBody, DeliveryChange, DeliveryCommand};
 use esker_s3::encoding::encode;
@@ -45,8 +45,7 @@ impl Pair {
 
     async fn allow_anna(&self, statements: Value) {
         let policy = encode(&json!({ "Version": "2012-10-17", "Statement": statements }).to_string());
-        let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-        call(&self.source, &form, Some(&Keys::root())).await.expect(200);
+        put_document(&self.source, "anna", policy).await;
     }
 
     /// Waits until a report has settled a version.

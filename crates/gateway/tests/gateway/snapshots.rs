@@ -2,8 +2,8 @@
 
 use super::jobs::stopped;
 use super::permissions::Scene;
-use super::support::people::{call, put_policy};
-use super::support::{Keys, Reply, World};
+use super::support::people::{call, put_document, put_policy};
+use super::support::{Keys, Reply, World, parsed};
 use esker_index::command::{CommandBody, Guard, PutVersioning};
 use esker_objects::route::BucketRef;
 use esker_types::{BucketName, MfaDelete, VersioningState};
@@ -23,8 +23,7 @@ async fn start_fork(world: &World, keys: &Keys, parameters: &str) -> Reply {
 
 /// The job of a new fork, once it has stopped running.
 pub async fn fork(world: &World, keys: &Keys, parameters: &str) -> Value {
-    let started = start_fork(world, keys, parameters).await.expect(200);
-    let started: Value = serde_json::from_str(started.text()).unwrap();
+    let started = parsed(start_fork(world, keys, parameters).await);
     stopped(world, started["id"].as_str().unwrap()).await
 }
 
@@ -111,8 +110,7 @@ async fn deny_if(world: &World, action: &str, condition: Value) {
         { "Effect": "Allow", "Action": "s3:*", "Resource": "*" },
         { "Effect": "Deny", "Action": action, "Resource": "*", "Condition": { "StringLike": condition } },
     ]});
-    let form = format!("Action=PutUserPolicy&UserName=powerless&PolicyName=p&PolicyDocument={policy}");
-    call(world, &form, Some(&Keys::root())).await.expect(200);
+    put_document(world, "powerless", policy).await;
 }
 
 // snapshots 15

@@ -1,6 +1,6 @@
 //! Built-in queues through the SQS API (changes 12, 13).
 
-use super::support::people::{account, call, put_policy, user};
+use super::support::people::{account, put_document, put_policy, user};
 use super::support::{FakeStorage, Keys, Reply, World};
 use bytes::Bytes;
 use esker_index::command::{ChangeQueue, QueueChange, TargetChange};
@@ -203,8 +203,7 @@ async fn a_limited_user_can_only_receive_from_one_queue() {
     let anna = user(&world, "anna").await;
     let arn = format!("arn:aws:sqs:us-east-1:{}:events", account());
     let policy = json!({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sqs:ReceiveMessage", "Resource": arn}]});
-    let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-    call(&world, &form, Some(&Keys::root())).await.expect(200);
+    put_document(&world, "anna", policy).await;
     send(&world, &["a"]).await;
     let received = output(sqs(&world, &anna, "ReceiveMessage", json!({}))).await;
     let handle = &received["Messages"][0]["ReceiptHandle"];

@@ -7,9 +7,7 @@ use esker_types::{FormatLevel, StorageClass, VersionId};
 const CLASS: &str = "x-amz-storage-class";
 
 async fn world(level: FormatLevel) -> World {
-    let world = World::start().await;
-    world.metadata.raise_level_to(level);
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket_at(level, Some("Enabled")).await;
     world.put("/bucket/source", "x").send().await.expect(200);
     world
 }

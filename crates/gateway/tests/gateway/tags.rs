@@ -1,6 +1,7 @@
 //! Tags of objects, which belong to versions and make none (object-api 4–9).
 
 use crate::support::{Reply, World};
+use esker_types::FormatLevel;
 
 const ID: &str = "x-amz-version-id";
 
@@ -16,10 +17,7 @@ fn pairs(reply: &Reply) -> String {
 }
 
 async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", Some("Enabled")).await;
-    world
+    World::with_bucket_at(FormatLevel::NEWEST, Some("Enabled")).await
 }
 
 #[tokio::test]
@@ -114,8 +112,7 @@ async fn copies_and_uploads_have_the_tags_that_were_asked_for() {
 
 #[tokio::test]
 async fn before_an_upgrade_is_finished_there_are_no_tags() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", "x").send().await.expect(200);
     assert_eq!(pairs(&world.get("/bucket/key?tagging=").send().await.expect(200)), "");
     let tagged = world.put("/bucket/key", "x").header("x-amz-tagging", "a=1").send().await;

@@ -1,7 +1,7 @@
 //! `/_esker/Targets`: who may manage targets, what is refused, and that secrets never come back.
 
 use crate::support::people::{account, put_policy, user};
-use crate::support::{Keys, Reply, World};
+use crate::support::{Keys, Reply, World, parsed};
 use esker_index::command::TargetChange;
 use esker_index::records::QueueAttributes;
 use serde_json::{Value, json};
@@ -31,10 +31,6 @@ async fn add(world: &World, name: &str, body: Value) -> Reply {
         .body(body.to_string())
         .send()
         .await
-}
-
-fn parsed(reply: Reply) -> Value {
-    serde_json::from_str(reply.expect(200).text()).unwrap()
 }
 
 async fn listed(world: &World) -> Value {

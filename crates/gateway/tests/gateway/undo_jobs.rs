@@ -1,7 +1,7 @@
 //! Undo jobs and their permissions (undo 13 to 15), history settings and the timeline.
 
-use crate::support::people::{call, put_policy, user};
-use crate::support::{Fault, Keys, Reply, World};
+use crate::support::people::{call, put_document, put_policy, user};
+use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
 use esker_env::OsRandom;
 use esker_index::command::{CommandBody, SetUndoState, UndoCommand};
 use esker_index::records::UndoState;
@@ -10,15 +10,9 @@ use esker_types::FormatLevel;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-fn parsed(reply: Reply) -> Value {
-    serde_json::from_str(reply.expect(200).text()).unwrap()
-}
-
 /// A bucket that was empty at change 1, and has these keys now.
 async fn world(keys: impl IntoIterator<Item = impl std::fmt::Display>) -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, Some("Enabled")).await;
     for key in keys {
         world.put(&format!("/bucket/{key}"), "new").send().await.expect(200);
     }
@@ -31,17 +25,8 @@ async fn act(world: &World, keys: &Keys, action: &str) -> Reply {
 
 /// A job, once it has stopped running.
 async fn stopped(world: &World, id: u64) -> Value {
-    let poll = async {
-        loop {
-            let job = parsed(world.get(&format!("/bucket?esker-jobs=&id={id}")).send().await);
-            if job["state"] != "running" {
-                return job;
-            }
-            // sleep: clients learn of a job's end only by asking
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), poll).await.unwrap()
+    let show = || async { parsed(world.get(&format!("/bucket?esker-jobs=&id={id}")).send().await) };
+    ask_until(show, |job| job["state"] != "running").await
 }
 
 /// Lets a user list everything, and delete the keys that match a pattern.
@@ -50,8 +35,7 @@ async fn allow_deletes(world: &World, name: &str, keys: &str) {
         { "Effect": "Allow", "Action": "s3:List*", "Resource": "*" },
         { "Effect": "Allow", "Action": "s3:DeleteObject", "Resource": format!("arn:aws:s3:::bucket/{keys}") },
     ]});
-    let form = format!("Action=PutUserPolicy&UserName={name}&PolicyName=p&PolicyDocument={policy}");
-    call(world, &form, Some(&Keys::root())).await.expect(200);
+    put_document(world, name, policy).await;
 }
 
 /// Starts job 1, which a full disk pauses after so many batches.
@@ -116,8 +100,7 @@ async fn a_user_who_may_list_one_folder_undoes_and_sees_only_that() {
         { "Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::bucket/anna/*" },
         { "Effect": "Allow", "Action": "s3:List*", "Resource": "*", "Condition": { "StringLike": { "s3:prefix": "anna/*" } } },
     ]});
-    let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-    call(&world, &form, Some(&Keys::root())).await.expect(200);
+    put_document(&world, "anna", policy).await;
     start_paused(&world, &Keys::root(), 0).await;
     act(&world, &anna, "start&to=1").await.expect(403);
     act(&world, &anna, "start&to=1&prefix=anna%2F").await.expect(200);
@@ -179,9 +162,7 @@ async fn the_holds_on_a_key_name_their_job_until_a_day_after_its_end() {
 
 #[tokio::test]
 async fn a_job_at_level_4_is_stored_as_released_nodes_read_it() {
-    let world = World::start().await;
-    world.metadata.raise_level_to(FormatLevel::Four);
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket_at(FormatLevel::Four, Some("Enabled")).await;
     act(&world, &Keys::root(), "start&to=1").await.expect(200);
     let start = world.metadata.applied().into_iter().find_map(|(_, command)| match command {
         CommandBody::Undo(UndoCommand::StartUndo(start)) => Some(start),
@@ -244,9 +225,7 @@ async fn the_timeline_counts_the_changes_of_each_step() {
 
 #[tokio::test]
 async fn what_is_wrong_or_too_new_is_refused_and_leaves_no_job() {
-    let world = World::start().await;
-    world.metadata.raise_level_to(FormatLevel::Three);
-    world.bucket("bucket", Some("Suspended")).await;
+    let world = World::with_bucket_at(FormatLevel::Three, Some("Suspended")).await;
     let status =
         async |method, query: &str| world.request(method, &format!("/bucket?{query}")).send().await.error().0;
     let start = "esker-jobs=&action=start&to=1";

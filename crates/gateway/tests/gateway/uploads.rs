@@ -9,8 +9,7 @@ use esker_types::FormatLevel;
 // s3-rules 10
 #[tokio::test]
 async fn a_body_that_is_not_what_was_announced_leaves_nothing_behind() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     for size in [100, 1 << 20] {
         let put = || world.put("/bucket/key", bytes(size));
         for (request, status, code) in [
@@ -30,9 +29,7 @@ async fn a_body_that_is_not_what_was_announced_leaves_nothing_behind() {
 
 #[tokio::test]
 async fn checksums_that_older_nodes_cannot_read_wait_for_the_end_of_the_upgrade() {
-    let world = World::start().await;
-    world.metadata.raise_level_to(FormatLevel::Three);
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket_at(FormatLevel::Three, None).await;
     let put = || world.put("/bucket/key", "").header("x-amz-checksum-md5", "1B2M2Y8AsgTpgAmY7PhCfg==").send();
     let create =
         || world.request("POST", "/bucket/key?uploads").header("x-amz-checksum-algorithm", "SHA512").send();
@@ -58,8 +55,7 @@ async fn assert_every_blob_is_discarded(world: &World) {
 
 #[tokio::test]
 async fn a_client_that_disconnects_in_mid_upload_leaves_nothing_behind() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let size = 20 << 20;
     let request = world.put("/bucket/key", "").payload("UNSIGNED-PAYLOAD");
     let mut connection = world.connect().await;
@@ -75,8 +71,7 @@ async fn a_client_that_disconnects_in_mid_upload_leaves_nothing_behind() {
 
 #[tokio::test]
 async fn a_short_body_is_incomplete_even_if_the_connection_stays_half_open() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let mut connection = world.connect().await;
     connection.write(&world.put("/bucket/key", "").payload("UNSIGNED-PAYLOAD").head(Some(10))).await;
     connection.write(b"12345").await;
@@ -114,8 +109,7 @@ async fn a_slow_disk_slows_the_client_down_and_memory_stays_bounded() {
 
 #[tokio::test]
 async fn plain_chunked_encoding_is_accepted() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let head =
         world.put("/bucket/key", "").payload("UNSIGNED-PAYLOAD").header("transfer-encoding", "chunked");
     let mut connection = world.connect().await;
@@ -127,8 +121,7 @@ async fn plain_chunked_encoding_is_accepted() {
 
 #[tokio::test]
 async fn aws_chunked_bodies_are_decoded_and_their_trailers_checked() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let put = |trailer: &str| {
         let framed = format!("5\r\n12345\r\n4\r\n6789\r\n0\r\nx-amz-checksum-crc32:{trailer}\r\n\r\n");
         world
@@ -148,8 +141,7 @@ async fn aws_chunked_bodies_are_decoded_and_their_trailers_checked() {
 
 #[tokio::test]
 async fn a_full_disk_is_507_and_what_was_stored_is_given_up() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.storage.refuse(Some(StorageError::Full));
     let full = world.put("/bucket/key", bytes(1 << 20)).send().await;
     assert_eq!(full.error(), (507, "InsufficientStorage"));
@@ -159,8 +151,7 @@ async fn a_full_disk_is_507_and_what_was_stored_is_given_up() {
 
 #[tokio::test]
 async fn a_wrong_chunk_is_refused_while_the_client_still_holds_the_rest_back() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let request = world
         .put("/bucket/key", "")
         .payload("STREAMING-UNSIGNED-PAYLOAD-TRAILER")

@@ -4,8 +4,7 @@ use crate::support::World;
 
 #[tokio::test]
 async fn a_write_beyond_the_quota_is_refused_and_a_deletion_never() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     assert_eq!(world.get("/bucket?esker-usage=").send().await.error(), (501, "NotImplemented"));
     world.metadata.raise_level();
     world.bucket("counted", Some("Enabled")).await;

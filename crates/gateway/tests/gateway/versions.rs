@@ -11,8 +11,7 @@ fn id(reply: &Reply) -> String {
 
 #[tokio::test]
 async fn a_write_shows_its_id_only_while_versioning_is_enabled() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let write = || async { world.put("/bucket/key", "x").send().await.expect(200) };
     assert_eq!(write().await.header(ID), None);
     world.versioning("bucket", "Enabled").await;
@@ -24,8 +23,7 @@ async fn a_write_shows_its_id_only_while_versioning_is_enabled() {
 
 #[tokio::test]
 async fn a_delete_without_version_id_does_what_the_state_says() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let delete = || async { world.request("DELETE", "/bucket/key").send().await.expect(204) };
     world.put("/bucket/key", "x").send().await.expect(200);
     let unversioned = delete().await;
@@ -45,8 +43,7 @@ async fn a_delete_without_version_id_does_what_the_state_says() {
 
 #[tokio::test]
 async fn a_delete_with_version_id_removes_for_good_and_deleting_a_marker_undeletes() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let object = id(&world.put("/bucket/key", "x").send().await.expect(200));
     let marker = id(&world.request("DELETE", "/bucket/key").send().await.expect(204));
     world.get("/bucket/key").send().await.expect(404);
@@ -65,8 +62,7 @@ async fn a_delete_with_version_id_removes_for_good_and_deleting_a_marker_undelet
 
 #[tokio::test]
 async fn reads_name_versions_and_markers_as_the_table_says() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     world.put("/bucket/key", "null version").send().await.expect(200);
     assert_eq!(world.get("/bucket/key").send().await.expect(200).header(ID), None);
     let null = world.get("/bucket/key?versionId=null").send().await.expect(200);
@@ -108,8 +104,7 @@ async fn reads_name_versions_and_markers_as_the_table_says() {
 // s3-rules 37
 #[tokio::test]
 async fn a_version_id_pasted_into_the_key_is_understood_for_reads_only() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     let old = id(&world.put("/bucket/key", "old").send().await.expect(200));
     world.put("/bucket/key", "new").send().await.expect(200);
     let pasted = format!("/bucket/key%3FversionId%3D{old}");
@@ -127,8 +122,7 @@ async fn a_version_id_pasted_into_the_key_is_understood_for_reads_only() {
 
 #[tokio::test]
 async fn versions_of_a_key_are_dated_in_their_order_even_within_one_millisecond() {
-    let world = World::start().await;
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket(Some("Enabled")).await;
     for n in 0..5 {
         world.put("/bucket/key", n.to_string()).send().await.expect(200);
     }

@@ -13,7 +13,7 @@ use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_s3::ErrorCode;
 use esker_s3::request::ObjectHeaders;
 use esker_seal::{CipherKey, EncryptionMode};
-use esker_types::{BucketName, ByteRange, ObjectKey, WriteCondition};
+use esker_types::{BucketName, ByteRange, FormatLevel, ObjectKey, WriteCondition};
 
 fn names() -> (BucketName, ObjectKey) {
     (BucketName::parse("bucket").unwrap(), ObjectKey::parse("key").unwrap())
@@ -28,8 +28,7 @@ async fn current(world: &World) -> Box<FoundObject> {
 
 #[tokio::test]
 async fn clients_and_the_handle_read_what_the_other_wrote() {
-    let world = World::start().await;
-    world.bucket("bucket", None).await;
+    let world = World::with_bucket(None).await;
     let (objects, (bucket, key)) = (&world.objects, names());
     for length in [0, 100, 700_000] {
         let new = NewVersion {
@@ -59,9 +58,7 @@ async fn clients_and_the_handle_read_what_the_other_wrote() {
 
 #[tokio::test]
 async fn a_version_is_encrypted_in_place_only_if_its_data_matches_its_digests() {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world.bucket("bucket", Some("Enabled")).await;
+    let world = World::with_bucket_at(FormatLevel::NEWEST, Some("Enabled")).await;
     world.put("/bucket/key", bytes(100_000)).send().await.expect(200);
     let (objects, (bucket, key)) = (&world.objects, names());
     let route = objects.fresh_route(&bucket).await.unwrap();

@@ -6,7 +6,7 @@ mod table;
 
 use crate::bytes;
 use crate::permissions::operations_with_body;
-use crate::support::people::{account, call, put_policy, user};
+use crate::support::people::{account, call, put_document, put_policy, user};
 use crate::support::{FakeStorage, Keys, Reply, World};
 use esker_index::command::{CommandBody, DataCommand};
 use serde_json::json;
@@ -73,8 +73,7 @@ impl Scene {
         // No wildcard includes the permission to mirror.
         let allow = json!({ "Effect": "Allow", "Action": ["*", "esker:MirrorBucket"], "Resource": "*" });
         let policy = json!({ "Version": "2012-10-17", "Statement": [allow] });
-        let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
-        call(&world, &form, Some(&Keys::root())).await.expect(200);
+        put_document(&world, "anna", policy).await;
         let begun = world.request("POST", "/bucket/key?uploads").send().await.expect(200);
         let upload = begun.element("UploadId").unwrap().to_owned();
         world.put(&format!("/bucket/key?partNumber=1&uploadId={upload}"), "x").send().await.expect(200);

@@ -70,6 +70,11 @@ impl Reply {
     }
 }
 
+/// The JSON of a successful reply.
+pub fn parsed(reply: Reply) -> serde_json::Value {
+    serde_json::from_str(reply.expect(200).text()).unwrap()
+}
+
 /// A request in the making.
 #[derive(Clone, Debug)]
 pub struct RequestBuilder {

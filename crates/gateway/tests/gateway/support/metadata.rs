@@ -10,9 +10,9 @@ use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Detail, GetVersion, Query};
 use esker_index::records::{LossRecord, Record as _};
 use esker_index::rows::Rows as _;
-use esker_rpc::testing::{self, Call, FaultyMetadata, MemoryMetadata};
+use esker_rpc::testing::{self, Call, FaultyMetadata, MemoryMetadata, sample};
 use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{BucketName, FormatLevel, GroupId, ManifestId, NodeId, NodeInfo, NodeRoles};
+use esker_types::{BucketName, FormatLevel, GroupId, ManifestId, NodeId};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
@@ -120,9 +120,7 @@ impl FakeMetadata {
         for group in [directory, group] {
             run(group, RaiseLevel { level: FormatLevel::NEWEST }.into());
         }
-        let (address, zone, host) = Default::default();
-        let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 };
-        run(directory, RegisterNode { node, info }.into());
+        run(directory, RegisterNode { node, info: sample::node_info("", "") }.into());
         let name = BucketName::parse(bucket).unwrap();
         run(directory, AssignBucket { name, to: GroupChoice::Own }.into());
         let report = GroupChange::Report { voters: vec![node], learners: Vec::new() };

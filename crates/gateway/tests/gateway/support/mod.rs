@@ -7,7 +7,7 @@ pub mod source;
 pub mod storage;
 pub mod world;
 
-pub use client::{Keys, Reply};
+pub use client::{Keys, Reply, parsed};
 pub use metadata::{FakeMetadata, Fault};
 pub use storage::FakeStorage;
-pub use world::World;
+pub use world::{World, ask_until};

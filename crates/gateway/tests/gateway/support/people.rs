@@ -40,6 +40,11 @@ pub async fn put_policy(world: &World, name: &str, effect: &str, action: &str) {
     let policy = format!(
         r#"{{"Version":"2012-10-17","Statement":[{{"Effect":"{effect}","Action":"{action}","Resource":"*"}}]}}"#
     );
+    put_document(world, name, policy).await;
+}
+
+/// Gives a user this document as the policy `p`.
+pub async fn put_document(world: &World, name: &str, policy: impl std::fmt::Display) {
     let form = format!("Action=PutUserPolicy&UserName={name}&PolicyName=p&PolicyDocument={policy}");
     call(world, &form, Some(&Keys::root())).await.expect(200);
 }

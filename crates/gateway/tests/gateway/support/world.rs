@@ -13,9 +13,10 @@ use esker_objects::jobs::{JobRemoval, RemovalLog};
 use esker_rpc::ControlError;
 use esker_rpc::testing::ScriptedControl;
 use esker_s3::checksum::{ChecksumState, to_text};
-use esker_types::{ChecksumAlgorithm, Timestamp};
+use esker_types::{ChecksumAlgorithm, FormatLevel, Timestamp};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -76,6 +77,21 @@ pub struct World {
 impl World {
     pub async fn start() -> World {
         World::with(FakeStorage::new(), |_| {}).await
+    }
+
+    /// A store at the first format level with a [bucket](World::bucket) named `bucket`.
+    pub async fn with_bucket(versioning: Option<&str>) -> World {
+        let world = World::start().await;
+        world.bucket("bucket", versioning).await;
+        world
+    }
+
+    /// The same at a later level.
+    pub async fn with_bucket_at(level: FormatLevel, versioning: Option<&str>) -> World {
+        let world = World::start().await;
+        world.metadata.raise_level_to(level);
+        world.bucket("bucket", versioning).await;
+        world
     }
 
     pub async fn with(storage: Arc<FakeStorage>, change: impl FnOnce(&mut Settings)) -> World {
@@ -189,4 +205,19 @@ impl World {
         let body = format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
         self.put(&format!("/{bucket}?versioning="), body).send().await.expect(200);
     }
+}
+
+/// Repeats a question about jobs until the answer is the wanted one, for at most a minute.
+pub async fn ask_until<F: Future>(ask: impl Fn() -> F, is_wanted: impl Fn(&F::Output) -> bool) -> F::Output {
+    let poll = async {
+        loop {
+            let answer = ask().await;
+            if is_wanted(&answer) {
+                return answer;
+            }
+            // sleep: clients learn of a job's end only by asking
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), poll).await.unwrap()
 }
