@@ -3,7 +3,7 @@
 use crate::arrival::Arrival;
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
-use esker_iam::{Caller, IdentityKey, RootKey, SessionError};
+use esker_iam::{Caller, IdentityKey, RootKey, RootKeyDigest, SessionError};
 use esker_objects::authorize::{Actor, Authenticated, Identity, SignedBy};
 use esker_objects::cache::Generations;
 use esker_objects::identities::Identities;
@@ -186,7 +186,7 @@ impl Authenticator {
         now: Timestamp,
     ) -> Result<KeyHolder, S3Error> {
         let Known { secret, caller, expires } = self.known(access_key, token, now, 0)?;
-        let others = (1..).map_while(|turn| self.secret_of_root(access_key, now, turn).ok().flatten());
+        let others = self.secrets_of_root(access_key, now).skip(1);
         let secrets = std::iter::once(secret).chain(others).collect();
         Ok(KeyHolder { caller, secrets, expires, identity_key: self.identities.key()? })
     }
@@ -326,14 +326,12 @@ impl Authenticator {
     ) -> Result<Known, S3Error> {
         let unknown = || S3Error::new(ErrorCode::InvalidAccessKeyId).with_extra("AWSAccessKeyId", access_key);
         if let Some(secret) = self.secret_of_root(access_key, now, turn)? {
-            return match session_token {
-                None => Ok(Known {
-                    secret,
-                    caller: Arc::new(Caller::root(self.identities.first_account())),
-                    expires: None,
-                }),
-                Some(_) => Err(ErrorCode::InvalidToken.into()),
-            };
+            if session_token.is_some() {
+                return Err(ErrorCode::InvalidToken.into());
+            }
+            let root_key = Some(RootKeyDigest::new(access_key, &secret.0));
+            let caller = Arc::new(Caller { root_key, ..Caller::root(self.identities.first_account()) });
+            return Ok(Known { secret, caller, expires: None });
         }
         let directory = self.identities.current()?;
         if let Some(token) = session_token {
@@ -343,6 +341,9 @@ impl Authenticator {
                 SessionError::Invalid => ErrorCode::InvalidToken.into(),
                 SessionError::Ended => unknown(),
             })?;
+            if session.caller.root_key.as_ref().is_some_and(|pair| !self.is_in_force(pair, now)) {
+                return Err(unknown());
+            }
             return Ok(Known {
                 secret: SecretKey(session.secret),
                 caller: session.caller,
@@ -358,6 +359,16 @@ impl Authenticator {
             S3Error::message(ErrorCode::InvalidAccessKeyId, why).with_extra("AWSAccessKeyId", access_key)
         })?;
         Ok(Known { secret: SecretKey(secret), caller, expires: None })
+    }
+
+    /// Whether root could sign with this pair.
+    fn is_in_force(&self, pair: &RootKeyDigest, now: Timestamp) -> bool {
+        let access_key = &pair.access_key;
+        self.secrets_of_root(access_key, now).any(|secret| RootKeyDigest::new(access_key, &secret.0) == *pair)
+    }
+
+    fn secrets_of_root(&self, access_key: &str, now: Timestamp) -> impl Iterator<Item = SecretKey> {
+        (0..).map_while(move |turn| self.secret_of_root(access_key, now, turn).ok().flatten())
     }
 
     /// A secret key of root with this access key. The cluster's count, whatever this node's settings say; those count as long

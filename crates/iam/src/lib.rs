@@ -47,7 +47,7 @@ pub use mark::KeyMark;
 pub use oidc::{Issuer, ProviderKeys, WantedKey};
 pub use reply::Answer;
 pub use ring_mark::{RingError, RingMark};
-pub use root_keys::{RootKey, RootKeys};
+pub use root_keys::{RootKey, RootKeyDigest, RootKeys};
 pub use rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, KeyUse, Tag, is_credential_row};
 pub use seal::IdentityKey;
 pub use session::{Session, SessionError, session};

@@ -7,6 +7,7 @@ use crate::rows::{Format, Row, RowName, Seconds, read_base64, write_base64};
 use crate::seal::{IdentityKey, Purpose};
 use bytes::Bytes;
 use esker_types::{FormatLevel, Timestamp};
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::OnceLock;
@@ -42,6 +43,31 @@ pub struct RootKey {
     until: Option<Seconds>,
     #[serde(skip)]
     opened: Opened,
+}
+
+/// Identifies a pair by its content, so it also fits one that only a node's settings have. It must never be stored unsealed: a
+/// short secret could be guessed from its digest.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RootKeyDigest {
+    /// The pair's access key.
+    pub access_key: String,
+    #[serde(serialize_with = "write_base64", deserialize_with = "read_base64")]
+    digest: Vec<u8>,
+}
+
+impl RootKeyDigest {
+    /// That of this pair.
+    pub fn new(access_key: &str, secret_key: &str) -> RootKeyDigest {
+        let digest = digest(&SHA256, secret_key.as_bytes()).as_ref()[..16].to_vec();
+        RootKeyDigest { access_key: access_key.to_owned(), digest }
+    }
+}
+
+impl fmt::Debug for RootKeyDigest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("RootKeyDigest(…)")
+    }
 }
 
 /// The secret key once it was needed, since each request needs it.

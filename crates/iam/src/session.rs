@@ -4,6 +4,7 @@
 //! of policies counts at once, and whoever is deleted is out.
 
 use crate::directory::{Caller, Directory};
+use crate::root_keys::RootKeyDigest;
 use crate::rows::{EntityId, Format, Seconds, Tag};
 use crate::seal::{IdentityKey, Purpose, Salt};
 use crate::signer::Signer;
@@ -34,6 +35,9 @@ pub(crate) struct Token {
     /// The reference of the service key that the session began with, and ends with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) service_key: Option<String>,
+    /// The pair of root's keys that the session began with, and ends with. From format level 6 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) root_key: Option<RootKeyDigest>,
 }
 
 /// Whose session it is.
@@ -140,7 +144,7 @@ pub enum SessionError {
 }
 
 /// Opens a session token, by the directory as it is now. The result may be kept for as long as the directory stays the same and the
-/// session hasn't expired.
+/// session hasn't expired. The gateway must still check [`Caller::root_key`], since root's keys may come from its settings.
 ///
 /// # Errors
 /// The token doesn't count, for one of three reasons.
@@ -191,6 +195,7 @@ pub(crate) fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Op
         service_key,
         temporary: Some(TemporaryKey { issued: token.issued.into(), with_mfa: token.with_mfa }),
         signer: Some(Signer::session(token)),
+        root_key: token.root_key.clone(),
         ..holder
     })
 }

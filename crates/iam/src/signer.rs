@@ -37,13 +37,17 @@ impl Signer {
     }
 
     pub(crate) fn session(token: &Token) -> Signer {
-        Signer(Credential::Session(Box::new(Token { secret: String::new(), ..token.clone() })))
+        Signer(Credential::Session(Box::new(Token {
+            secret: String::new(),
+            root_key: None,
+            ..token.clone()
+        })))
     }
 
     /// The signer with today's policies; none if the key was disabled or has expired, or the user or role was deleted.
     ///
     /// A session counts after its token has expired, still limited by its session policies: a job may take longer than the login
-    /// that started it.
+    /// that started it. Root's jobs also outlast a change of its keys.
     pub fn caller(&self, directory: &Directory, now: Timestamp) -> Option<Arc<Caller>> {
         match &self.0 {
             Credential::Root(account) => {

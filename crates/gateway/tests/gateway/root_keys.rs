@@ -1,11 +1,12 @@
 //! Which keys root can sign with: the node's own until the cluster has some, and then the cluster's alone.
 
-use super::support::{Keys, World};
+use super::support::people::call;
+use super::support::{Keys, Reply, World};
 use esker_env::Clock as _;
 use esker_iam::{IdentityKey, RootKey, RootKeys};
 use esker_index::command::ChangeIdentities;
 use esker_rpc::{Metadata as _, Proposal};
-use esker_types::{GroupId, RequestId, Timestamp};
+use esker_types::{FormatLevel, GroupId, RequestId, Timestamp};
 
 fn keys(secret_key: &str) -> Keys {
     Keys { access_key: "admin".to_owned(), secret_key: secret_key.to_owned() }
@@ -71,4 +72,59 @@ async fn replaced_keys_command_nothing_before_a_node_has_reached_its_cluster() {
     let (reset, ()) = tokio::join!(restarted.request("POST", "/_esker/ResetRootKeys").send(), diagnosis);
     reset.expect(403);
     status().await.expect(403);
+}
+
+/// Temporary keys of each kind that root can get.
+async fn sessions_of(world: &World, root: &Keys) -> Vec<Reply> {
+    let all = "PolicyArns.member.1.arn=arn:aws:iam::aws:policy/AdministratorAccess";
+    let mut sessions = Vec::new();
+    for action in ["GetSessionToken", &format!("GetFederationToken&Name=guest&{all}")] {
+        sessions.push(call(world, &format!("Action={action}"), Some(root)).await.expect(200));
+    }
+    sessions
+}
+
+async fn expect_of(world: &World, sessions: &[Reply], status: u16) {
+    world.objects.identities.look_now().await;
+    for session in sessions {
+        let text = |name| session.element(name).unwrap().to_owned();
+        let keys = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
+        let request = world.get("/").signed_by(&keys).header("x-amz-security-token", text("SessionToken"));
+        request.send().await.expect(status);
+    }
+}
+
+#[tokio::test]
+async fn a_session_of_root_ends_with_the_pair_that_obtained_it() {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    let of_own = sessions_of(&world, &Keys::root()).await;
+    expect_of(&world, &of_own, 200).await;
+
+    let soon = world.clock.now().plus_millis(60_000);
+    agree_on(&world, 0, &[("replaced", Some(soon)), ("retired", None), ("new", None)]).await;
+    expect_of(&world, &of_own, 403).await;
+    let of_replaced = sessions_of(&world, &keys("replaced")).await;
+    let of_retired = sessions_of(&world, &keys("retired")).await;
+    let of_new = sessions_of(&world, &keys("new")).await;
+    expect_of(&world, &of_retired, 200).await;
+
+    agree_on(&world, 1, &[("replaced", Some(soon)), ("new", None)]).await;
+    expect_of(&world, &of_retired, 403).await;
+    expect_of(&world, &of_replaced, 200).await;
+    world.clock.advance(std::time::Duration::from_secs(61));
+    expect_of(&world, &of_replaced, 403).await;
+    expect_of(&world, &of_new, 200).await;
+}
+
+#[tokio::test]
+async fn tokens_that_released_nodes_must_read_name_no_pair_and_last_until_they_expire() {
+    let world = World::start().await;
+    world.metadata.raise_level_to(FormatLevel::Five);
+    let sessions = sessions_of(&world, &Keys::root()).await;
+    world.metadata.raise_level();
+    agree_on(&world, 0, &[("new", None)]).await;
+    expect_of(&world, &sessions, 200).await;
+    world.clock.advance(std::time::Duration::from_secs(3601));
+    expect_of(&world, &sessions, 400).await;
 }

@@ -115,6 +115,8 @@ pub(super) fn credentials(
     let (entropy, caller, issued) =
         (request.context.entropy, request.context.caller, Seconds::from(request.now()));
     let access_key = format!("ASIA{}", entropy.id());
+    // Root can't assume a role, so a role's session rests on a web identity even if root signed the call.
+    let ends_with_root_key = request.context.level >= FormatLevel::Six && !matches!(whose, Whose::Role(_));
     let token = Token {
         version: Format,
         secret: entropy.secret(),
@@ -125,6 +127,7 @@ pub(super) fn credentials(
         policy: limits.policy,
         policies: limits.policies,
         service_key: caller.service_key.as_ref().map(|key| key.name.to_string()),
+        root_key: caller.root_key.clone().filter(|_| ends_with_root_key),
     };
     let bytes_min = request.inputs.number("MinimumSessionTokenSize", 0..=4_096)?.unwrap_or(0) as usize;
     let Some((sealed, percent)) = token.seal(request.context.key, &access_key, entropy.salt(), bytes_min)

@@ -1,6 +1,7 @@
 //! Who signed a request, with everything that limits or allows what they do.
 
 use super::{AccessKey, Directory};
+use crate::root_keys::RootKeyDigest;
 use crate::rows::{Entity, EntityId, Tag};
 use crate::session::{Federation, RoleSession};
 use crate::signer::Signer;
@@ -27,6 +28,8 @@ pub struct Caller {
     pub temporary: Option<TemporaryKey>,
     /// The user's key or the temporary key that signed; see [`Signer::of`].
     pub signer: Option<Signer>,
+    /// The pair of root's keys that signed, or that the session began with.
+    pub root_key: Option<RootKeyDigest>,
 }
 
 impl Caller {
@@ -40,6 +43,7 @@ impl Caller {
             service_key: None,
             temporary: None,
             signer: None,
+            root_key: None,
         }
     }
 
