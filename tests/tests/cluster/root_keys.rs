@@ -110,3 +110,18 @@ fn losing_the_identity_key_revives_no_replaced_secret() {
     start_with(node, rescue);
     await_works(cluster.nodes(), rescue, true);
 }
+
+#[test]
+fn settings_that_go_back_to_replaced_keys_revive_them_with_a_warning() {
+    let mut cluster = Cluster::alone();
+    let node = cluster.node_mut(0);
+    node.await_line("Ready", PATIENCE);
+    for (secret, is_revived) in [("a new secret", false), (SECRET_KEY, true)] {
+        node.set_env(VARIABLES[1], secret);
+        node.restart();
+        node.await_line("Ready", PATIENCE);
+        node.await_line(if is_revived { "is root again" } else { "from now on" }, PATIENCE);
+    }
+    assert_eq!(node.logs().matches("is root again").count(), 1);
+    await_works(cluster.nodes(), FIRST, true);
+}

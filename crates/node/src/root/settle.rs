@@ -148,6 +148,13 @@ impl Settling {
                     access_key = keys.access_key,
                     "the root keys in this node's settings are the cluster's from now on"
                 );
+                if has_ended {
+                    tracing::warn!(
+                        access_key = keys.access_key,
+                        "this node's settings were changed back to root keys that had been replaced or retired. Whoever has them \
+                         is root again: if they may have leaked, set new ones and restart"
+                    );
+                }
                 Agreement::Own
             }
         };
