@@ -154,3 +154,21 @@ fn a_reachable_server_judges_its_code_only_after_it_has_listened_for_a_cluster()
         node.await_line("each --disk is a node", PATIENCE);
     }
 }
+
+#[test]
+fn a_store_at_the_address_of_a_gateway_is_reported_and_takes_no_writes() {
+    let mut cluster = Cluster::grown(Options::nodes(1));
+    let gateway = cluster.add_with(&["--join", &cluster.node(0).cluster_address(), "--roles", "gateway"]);
+    cluster.await_ready();
+    let node = cluster.node_mut(gateway);
+    node.kill9();
+    node.wipe();
+    node.set_belongs(&[]);
+    node.set_reach(Reach::ByClients);
+    node.start();
+    node.await_ready(PATIENCE);
+    node.set_reach(Reach::ByOthers);
+    node.restart();
+    await_problem(&cluster, 0, "a different store answers at");
+    await_problem(&cluster, gateway, "this separate store refuses requests");
+}

@@ -6,7 +6,7 @@ use crate::forming::founds_alone;
 use esker_cluster::Dial;
 use esker_rpc::transport::{NodeAddress, OTHER_CLUSTER};
 use esker_rpc::{ControlError, Hello, JoinStage};
-use esker_types::{FormatLevel, NodeId, NodeRole, NodeState};
+use esker_types::{FormatLevel, NodeId, NodeState};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -68,7 +68,7 @@ impl NodeControl {
 /// Why a server is called.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Absence {
-    /// It has a member that missed its last ping, or that has the metadata role and gets no pings.
+    /// It has a member that missed its last ping, or that gets no pings because it stores no data.
     Member,
     /// It has no member, but a lost node was there. A first node may return days after it was given up.
     Lost,
@@ -86,7 +86,7 @@ fn missing_servers(member: &Member, own: &Hello, known: &[String]) -> BTreeMap<S
     servers.extend(lost.map(|(_, record)| (server(&record.info.address), Absence::Lost)));
     for (node, record) in view.nodes().iter().filter(|(_, record)| record.takes_part()) {
         let (at, silence) = (server(&record.info.address), member.report.silent_for(*node));
-        if silence.map_or(record.info.roles.has(NodeRole::Metadata), |time| !time.is_zero()) {
+        if silence.is_none_or(|time| !time.is_zero()) {
             servers.insert(at, Absence::Member);
         } else if servers.get(&at) != Some(&Absence::Member) {
             servers.remove(&at);
