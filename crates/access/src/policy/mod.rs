@@ -163,6 +163,36 @@ impl Policy {
         inert
     }
 
+    /// The buckets and folders whose objects a Deny seems to mean but does not match, each with the pattern that would.
+    pub fn shallow_denials(&self) -> Vec<(&str, String)> {
+        let is_on_objects = |name: &String| {
+            let named = ActionSet::named(name);
+            Action::ALL.iter().any(|action| named.contains(*action) && action.scope() == Some(Scope::Object))
+        };
+        let mut denied = Vec::new();
+        for Statement { effect, actions, resources, .. } in &self.statements {
+            if let (Effect::Deny, Some(Resources { listing: Listing::Listed, patterns })) =
+                (effect, resources)
+                && (actions.listing != Listing::Listed || actions.names.iter().any(is_on_objects))
+            {
+                denied.extend(patterns.iter().map(|(text, _)| text.as_str()));
+            }
+        }
+        denied.sort_unstable();
+        denied.dedup();
+        let shallow = denied.iter().filter_map(|text| {
+            let path = text.strip_prefix("arn:aws:s3:::")?;
+            let is_container = path.ends_with('/') || !path.contains(['/', '*']);
+            let folder = format!("{}/", text.trim_end_matches('/'));
+            let reaches_inside = |other: &&str| {
+                other.strip_prefix(&folder).is_some_and(|rest| !rest.is_empty())
+                    || other.strip_suffix('*').is_some_and(|stem| folder.starts_with(stem))
+            };
+            (is_container && !denied.iter().any(reaches_inside)).then(|| (*text, format!("{folder}*")))
+        });
+        shallow.collect()
+    }
+
     /// Whether any condition depends on this key.
     pub fn tests(&self, key: &Key) -> bool {
         let conditions = self.statements.iter().flat_map(|statement| &statement.conditions);

@@ -114,7 +114,10 @@ fn gap_warnings(document: &str) -> Vec<String> {
     let inert = policy.inert_denials().into_iter().map(|(action, needed)| {
         format!("the Deny of {action} matches nothing: that action needs a resource like {needed}")
     });
-    inert.chain(policy.version_gaps().map(warning)).collect()
+    let shallow = policy.shallow_denials().into_iter().map(|(resource, needed)| {
+        format!("the Deny on {resource} does not cover the objects in it; to cover them, add {needed}")
+    });
+    inert.chain(shallow).chain(policy.version_gaps().map(warning)).collect()
 }
 
 /// Adds a version and makes it the default. The oldest other version goes only if there is no room.
@@ -281,6 +284,26 @@ pub(super) async fn explain(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_deny_that_stops_short_of_the_objects_is_flagged() {
+        for (action, resources, needed) in [
+            ("s3:*", "b", Some("b/*")),
+            ("*", "b other/*", Some("b/*")),
+            ("s3:GetObject", "b/hr/", Some("b/hr/*")),
+            ("s3:*", "b b/*", None),
+            ("s3:*", "b b/hr/*", None),
+            ("s3:*", "b/hr/ b/*", None),
+            ("s3:*", "b* c/file", None),
+            ("s3:DeleteBucket", "b", None),
+        ] {
+            let resources: Vec<_> = resources.split(' ').map(|path| format!("arn:aws:s3:::{path}")).collect();
+            let statement = json!({ "Effect": "Deny", "Action": action, "Resource": resources });
+            let warnings = gap_warnings(&json!({ "Statement": [statement] }).to_string());
+            let advised = warnings.iter().find_map(|warning| warning.split("add arn:aws:s3:::").nth(1));
+            assert_eq!(advised, needed, "{statement}");
+        }
+    }
 
     #[test]
     fn a_deny_on_the_wrong_kind_of_resource_is_flagged() {
