@@ -116,6 +116,18 @@ pub(crate) fn route(head: &RequestHead<'_>, hosting: &Hosting) -> Option<&'stati
     Row::route(head.method.as_str(), head.path).filter(|_| hosting.resolve(head).is_err())
 }
 
+/// Rewords S3's refusal of `_esker` as a bucket's name. The code stays: clients recognize an older server by it.
+pub(crate) fn explain_unknown_call(error: S3Error, head: &RequestHead<'_>, hosting: &Hosting) -> S3Error {
+    if error.code == ErrorCode::InvalidBucketName
+        && head.path.starts_with("/_esker/")
+        && hosting.resolve(head).is_err()
+    {
+        let why = "This release has no such call below /_esker/. Check the path and the method.";
+        return S3Error::message(error.code, why);
+    }
+    error
+}
+
 /// What the query of a request says.
 struct Parameters(Query);
 

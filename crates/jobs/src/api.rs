@@ -6,7 +6,7 @@ use crate::batch::api::BatchFamily;
 use crate::cluster_jobs::ClusterFamily;
 use crate::deliveries::Deliveries;
 use crate::mirrors::{self, Mirrors};
-use crate::request::{Family, Filter, Steer, bucket_name, no_such_job, required, split_id, visible};
+use crate::request::{Family, Filter, Steer, bucket_name, flag, no_such_job, required, split_id, visible};
 use crate::stored::StoredJobs;
 use crate::undo::api::UndoFamily;
 use crate::{batch, import, targets, undo};
@@ -122,7 +122,7 @@ impl UserJobs {
     async fn list(&self, sender: &Sender<'_>, given: &Query) -> Result<JobPage, S3Error> {
         let filter = Filter {
             bucket: given.get("bucket").map(bucket_name).transpose()?,
-            with_ended: given.get("ended") == Some("true"),
+            with_ended: flag(given, "ended")?,
             after: given.get("after").map(str::to_owned),
         };
         let [(paged, ..), others @ ..] = self.families();

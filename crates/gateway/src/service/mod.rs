@@ -248,7 +248,9 @@ impl S3Service {
             // The body is not read unless the head is in order, see `RequestBody`.
             Destination::S3 => {
                 let presuming = Arrival { knowledge: Knowledge::Presumed, ..arrival };
-                let understood = self.understand(presuming, progress).await?;
+                let understood = self.understand(presuming, progress).await.map_err(|error| {
+                    operator::explain_unknown_call(error, &arrival.request_head(), &self.hosting)
+                })?;
                 if let Some(result) = self.carry_out(arrival, understood, body).await {
                     return result;
                 }

@@ -170,3 +170,17 @@ async fn a_wrong_action_or_kind_is_answered_with_the_right_ones() {
         assert!(reply.text().contains(message), "{target}: {}", reply.text());
     }
 }
+
+#[tokio::test]
+async fn an_unknown_call_or_a_malformed_switch_is_named() {
+    let world = Scene::new().await.world;
+    for (target, code, message) in [
+        ("Stats", "InvalidBucketName", "has no such call"),
+        ("DrainNode", "InvalidBucketName", "has no such call"),
+        ("Jobs?action=list&ended=yes", "InvalidArgument", "ended must be true or false"),
+    ] {
+        let reply = world.get(&format!("/_esker/{target}")).send().await;
+        assert_eq!(reply.error(), (400, code));
+        assert!(reply.text().contains(message), "{target}: {}", reply.text());
+    }
+}
