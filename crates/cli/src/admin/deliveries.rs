@@ -2,9 +2,9 @@
 //! rules and snapshot schedules that are paused.
 
 use crate::format::counted;
-use esker_client::Client;
 use esker_client::api::jobs::{DELIVERY, Job, JobStatus, LIFECYCLE, REPLICATION, SNAPSHOTS};
 use esker_client::api::mirrors::MIRROR;
+use esker_client::{Client, Error};
 use esker_s3::printable::printable;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -20,6 +20,7 @@ const NAMED_MAX: usize = 3;
 pub(super) async fn warnings(client: &Client) -> Vec<String> {
     let (mirrors, jobs) =
         tokio::join!(timeout(TIMEOUT, client.mirrors()), timeout(TIMEOUT, client.jobs(None, false, None)));
+    let is_incomplete = is_unavailable(&mirrors) || is_unavailable(&jobs);
     let standing = mirrors.ok().and_then(Result::ok).unwrap_or_default().warnings;
     let mut warnings: Vec<_> =
         standing.iter().take(NAMED_MAX).map(|it| printable(&it.message).into_owned()).collect();
@@ -29,7 +30,15 @@ pub(super) async fn warnings(client: &Client) -> Vec<String> {
     if let Ok(Ok(page)) = jobs {
         warnings.extend(warnings_of(&page.jobs));
     }
+    if is_incomplete {
+        warnings.push("the state of jobs and mirrors could not be read. See esker job list".to_owned());
+    }
     warnings
+}
+
+/// A refusal for the caller's permissions, or by an older server, says nothing about health.
+fn is_unavailable<T, Elapsed>(reply: &Result<Result<T, Error>, Elapsed>) -> bool {
+    reply.as_ref().map_or(true, |reply| reply.as_ref().is_err_and(Error::is_transient))
 }
 
 fn warnings_of(jobs: &[Job]) -> Vec<String> {
