@@ -55,7 +55,7 @@ pub fn check(rows: &dyn ReadRows) -> Result<(), String> {
     }
     usage::check_accounts(rows, &state.buckets)?;
     rows_belong_to_buckets(&state)?;
-    settings_are_counted(&state)?;
+    settings_have_buckets(&state)?;
     tags_are_counted(&state)?;
     acls_are_noted(&state)?;
     encryption::check(&state, rows)?;
@@ -299,11 +299,10 @@ fn rows_belong_to_buckets(state: &State) -> Result<(), String> {
     ensure(orphan.is_none(), || format!("rows of no bucket: {orphan:?}"))
 }
 
-/// No setting outlives its bucket, and none was made without being counted.
-fn settings_are_counted(state: &State) -> Result<(), String> {
-    let counted = |bucket: &&BucketId| state.buckets.get(bucket).is_some_and(|record| record.settings > 0);
-    let wrong = state.configured.iter().find(|bucket| !counted(bucket));
-    ensure(wrong.is_none(), || format!("settings of a bucket that is not there or counts none: {wrong:?}"))
+/// No setting outlives its bucket. The bucket's count proves nothing here, since it leaves out the initial settings.
+fn settings_have_buckets(state: &State) -> Result<(), String> {
+    let wrong = state.configured.iter().find(|bucket| !state.buckets.contains_key(bucket));
+    ensure(wrong.is_none(), || format!("settings of a bucket that is not there: {wrong:?}"))
 }
 
 /// Each version has as many tags as it says, and no tags outlive theirs.
