@@ -34,7 +34,7 @@ pub use crate::feed::PositionError;
 pub use crate::records::{Amount, NodeRecord, PlacementState, SettingKind, Usage};
 pub use batch::*;
 pub use buckets::*;
-pub use clock::GetGroupClock;
+pub use clock::{GetGroupClock, ListFutureBuckets};
 pub use cluster::*;
 pub use current::*;
 pub use deliveries::{
@@ -66,7 +66,7 @@ spec::queries! {
     GetDirectoryEntry, ListDirectory, GetBucket, GetBucketSetting, ListUnfinished,
     ListUploads, ListUploadParts, GetCompletedUpload,
     ListGarbage, ListGarbageAfter, FindUnheld,
-    GetTopology, GetMoves, ListRepairs, ListDeletions, GetGroupSummary, GetGroupClock, CountEnvelopes,
+    GetTopology, GetMoves, ListRepairs, ListDeletions, GetGroupSummary, GetGroupClock, ListFutureBuckets, CountEnvelopes,
     GetIdentityChanges, ListIdentities,
     GetUsage, ListUsages, GetUsageHistory, GetAccountUsage,
     ListLifecycleBuckets,

@@ -11,12 +11,12 @@ use esker_index::command::{
     PutObject, PutRetention, QueueChange, Reclaim, SnapshotChange,
 };
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{Answer, GetGroupClock, ListGarbage};
+use esker_index::query::{Answer, GetGroupClock, ListFutureBuckets, ListGarbage};
 use esker_index::records::GroupRecord;
 use esker_index::{DryRun, dry_run};
 use esker_types::{
-    BucketLock, DefaultRetention, FormatLevel, RequestId, Retention, RetentionMode, RetentionPeriod,
-    Timestamp, VersionId, VersionLock, VersioningState,
+    BucketLock, BucketName, DefaultRetention, FormatLevel, RequestId, Retention, RetentionMode,
+    RetentionPeriod, Timestamp, VersionId, VersionLock, VersioningState,
 };
 use expect_test::expect_file;
 use proptest::prelude::*;
@@ -283,6 +283,7 @@ fn the_bytes_of_clocks_are_golden() {
     let (level, clock) = (FormatLevel::Six, clock(&group));
     let record =
         GroupRecord { time: clock.time, level, clock_history: clock.history, ..GroupRecord::default() };
+    let name = BucketName::parse("abc").expect("a valid name");
     let all = [
         ("command: tick", command(AdjustTime::Tick.into())),
         ("command: retract", command(AdjustTime::Retract(Timestamp(5)).into())),
@@ -290,6 +291,9 @@ fn the_bytes_of_clocks_are_golden() {
         ("record: group", record_at(level, record)),
         ("query: clock", query(GetGroupClock)),
         ("answer: clock", answer_at(level, Answer::GetGroupClock(clock))),
+        ("command: doubt", command(AdjustTime::Doubt(Timestamp(7)).into())),
+        ("query: future buckets", query(ListFutureBuckets { limit: 4 })),
+        ("answer: future buckets", answer_at(level, Answer::ListFutureBuckets(vec![name]))),
     ];
     pinned(&all, &expect_file!["../golden/level-6-clock.txt"]);
 }

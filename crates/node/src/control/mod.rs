@@ -20,6 +20,7 @@ mod shards;
 mod stakes;
 #[cfg(test)]
 mod testing;
+mod time;
 mod tolerance;
 mod unreadable;
 pub(crate) mod upgrade;

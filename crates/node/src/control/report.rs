@@ -32,7 +32,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// How long a group may take to tell what it counts.
-const SUMMARY_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const SUMMARY_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a further group's leader may take to describe its followers.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -189,7 +189,7 @@ impl Report {
             status.redundancy = redundancy(view, &status, &late, corrupt);
             status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         }
-        status.warnings.extend(self.clock_warning(&status.groups).await);
+        status.warnings.extend(super::time::warnings(&self.sources, &status.groups).await);
         status.warnings.extend(busy_groups(&status));
         status.warnings.extend(disks::warnings(&status));
         status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
@@ -199,14 +199,6 @@ impl Report {
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();
         status
-    }
-
-    /// The doubt about the time of group 0, which the other groups follow.
-    async fn clock_warning(&self, groups: &[Group]) -> Option<String> {
-        groups.first().filter(|group| group.quorum)?;
-        let Sources { metadata, clock, .. } = &self.sources;
-        let logged = timeout(SUMMARY_TIMEOUT, metadata.logged_clock(GroupId::DIRECTORY)).await.ok()?.ok()?;
-        logged.advanced(clock.now()).doubt(clock.local_now()).map(|doubt| doubt.to_string())
     }
 
     /// The problem, if this node's index is corrupt.
