@@ -87,18 +87,28 @@ impl Repository {
     }
 
     /// A partial backup with each skipped group from the best salvage, unless it has a later state of that group.
-    async fn completed(&self, partial: Catalog) -> Result<Catalog, Error> {
+    pub async fn completed(&self, partial: Catalog) -> Result<Catalog, Error> {
         let mut best = partial.clone();
         best.further.clear();
-        for name in self.names().await?.iter().filter(|name| name.ends_with(SALVAGED)) {
-            let salvaged = self.catalog(name).await?;
-            if salvaged.cluster == partial.cluster {
-                best.merge(salvaged);
+        let mut unreadable = None;
+        for name in self.names().await? {
+            if !name.ends_with(SALVAGED) && unreadable.is_none() {
+                continue;
+            }
+            match self.catalog(&name).await {
+                Ok(other) if other.cluster != partial.cluster => {}
+                Ok(other) if other.origin != Origin::Live => best.merge(other),
+                Ok(other) if other.skipped().iter().any(|group| partial.skipped().contains(group)) => {}
+                // The skipped groups still answered after that salvage.
+                Ok(_) => unreadable = None,
+                Err(error) if !error.is_unreadable_file() => return Err(error),
+                Err(error) if name.ends_with(SALVAGED) => unreadable = Some(error),
+                Err(_) => {}
             }
         }
         best.further.retain(|group, _| partial.skipped().contains(group));
         best.fill_from(partial.clone());
-        Ok(Catalog { further: best.further, ..partial })
+        unreadable.map_or(Ok(Catalog { further: best.further, ..partial }), Err)
     }
 
     /// Makes everything durable that was copied so far.

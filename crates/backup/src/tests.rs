@@ -194,3 +194,16 @@ async fn a_partial_backup_takes_its_skipped_groups_from_a_salvage_that_knows_mor
     commit(&repository, &with(5, Origin::Salvaged { term: 1, index: 1 }, [5, 5, 2])).await;
     assert!(repository.newest().await.unwrap().groups().map(|(_, part)| part.time.0).eq([9, 9, 5, 3]));
 }
+
+#[tokio::test]
+async fn an_unreadable_salvage_blocks_a_partial_backup_only_if_it_may_know_more() {
+    let repository = repository(&SimDisk::new());
+    let partial = Catalog { extent: Extent::Partial(vec![GroupId(1)]), ..catalog(9, Origin::Live) };
+    commit(&repository, &catalog(5, Origin::Live)).await;
+    commit(&repository, &partial).await;
+    for (time, expected) in [(3, Some(partial)), (7, None)] {
+        let name = catalog(time, Origin::Salvaged { term: 1, index: 1 }).name();
+        repository.store.put(&format!("backups/{name}"), "damaged".into()).await.unwrap();
+        assert_eq!(repository.newest().await.ok(), expected);
+    }
+}
