@@ -168,8 +168,11 @@ impl Census {
                 "group {group} has no leader that a majority follows, and may need node {node}: bring its voters back"
             )));
         }
-        if !silent.is_empty() && view.erasure().ever_on && view.storage_nodes().contains(&node) {
-            return Ok(unseen_dependents(view, &status, &|other| self.liveness.of(other), node));
+        if let Some(&group) = silent.first()
+            && view.erasure().ever_on
+            && view.storage_nodes().contains(&node)
+        {
+            return Ok(unseen_dependents(view, &status, &|other| self.liveness.of(other), node, group));
         }
         // A node without shards may still have the last replica of a stripe.
         let may_have_data = status.nodes.iter().any(|(holder, _)| *holder == node)

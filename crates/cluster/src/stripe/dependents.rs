@@ -6,7 +6,7 @@ use crate::planning::LivenessOf;
 use crate::view::ClusterView;
 use esker_index::query::ErasureStatus;
 use esker_index::records::ReportSource;
-use esker_types::{NodeId, NodeRole, NodeState, Timestamp};
+use esker_types::{GroupId, NodeId, NodeRole, NodeState, Timestamp};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 /// The stripes that would be unreadable without a node.
@@ -18,6 +18,8 @@ pub enum Dependents {
     AtLeast(usize),
     /// There may be some: other nodes or shards are missing too.
     Possible,
+    /// There may be some in this group, which does not answer: other nodes or shards may be missing too.
+    Unseen(GroupId),
     /// That is not known until the walk has counted the stripes without the node.
     Unchecked,
 }
@@ -88,6 +90,7 @@ pub(super) fn unseen_dependents(
     status: &ErasureStatus,
     liveness: &LivenessOf<'_>,
     node: NodeId,
+    group: GroupId,
 ) -> Dependents {
     let walk = WalkReport::of(status);
     let has_new_damage = status.reports.iter().any(|(source, record)| {
@@ -106,7 +109,7 @@ pub(super) fn unseen_dependents(
         || walk.unavailable > 0
         || view.storage_nodes().into_iter().any(is_absent)
     {
-        Dependents::Possible
+        Dependents::Unseen(group)
     } else {
         Dependents::None
     }
@@ -201,14 +204,16 @@ mod tests {
                 &ErasureStatus { reports, ..ErasureStatus::default() },
                 &down(absent),
                 NodeId(1),
+                GroupId(1),
             )
         };
         let four = view(&[Active; 4], &[]);
         assert_eq!(unseen(&four, &[1], 4), Dependents::None);
-        let never_whole = unseen_dependents(&four, &ErasureStatus::default(), &down(&[1]), NodeId(1));
-        assert_eq!(never_whole, Dependents::Possible);
-        assert_eq!(unseen(&four, &[1], 6), Dependents::Possible, "the damage may not be repaired");
-        assert_eq!(unseen(&four, &[1, 2], 4), Dependents::Possible);
-        assert_eq!(unseen(&five(), &[1], 4), Dependents::Possible, "one node was given up already");
+        let never_whole =
+            unseen_dependents(&four, &ErasureStatus::default(), &down(&[1]), NodeId(1), GroupId(1));
+        assert_eq!(never_whole, Dependents::Unseen(GroupId(1)));
+        assert_eq!(unseen(&four, &[1], 6), Dependents::Unseen(GroupId(1)), "the damage may not be repaired");
+        assert_eq!(unseen(&four, &[1, 2], 4), Dependents::Unseen(GroupId(1)));
+        assert_eq!(unseen(&five(), &[1], 4), Dependents::Unseen(GroupId(1)), "one node was given up already");
     }
 }

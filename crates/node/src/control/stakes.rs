@@ -4,7 +4,7 @@ use super::changes::{HasAll, only_with};
 use esker_client::format::counted;
 use esker_cluster::ClusterView;
 use esker_cluster::stripe::Dependents;
-use esker_types::NodeId;
+use esker_types::{GroupId, NodeId};
 
 /// Whether a node may be given up without accepting a loss; if not, what is at stake, and the `remedy`.
 pub(super) fn check(
@@ -23,6 +23,17 @@ pub(super) fn check(
         Dependents::Possible => Some(
             "Coded objects may be lost: some stripes may have too few shards on nodes that answer".to_owned(),
         ),
+        Dependents::Unseen(GroupId(group)) => {
+            let absent = view.storage_nodes().into_iter().find(|node| *node != old && !has_all(*node));
+            let (cause, or_node) = match absent {
+                Some(node) => (format!("node {node} is down or lacks data too"), " or that node"),
+                None => ("they may lack other shards already".to_owned(), ""),
+            };
+            Some(format!(
+                "Coded objects may be lost: group {group} has no majority, so its stripes can't be checked, and {cause}. \
+                 Bring back the group's voters (see esker admin groups){or_node}, and try again"
+            ))
+        }
         Dependents::Unchecked => {
             return Err(format!(
                 "stripes are being checked to see whether any needs node {old}; try again later"
