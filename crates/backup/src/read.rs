@@ -1,9 +1,12 @@
 //! Reads a backup, and finds out what it lacks.
 
 use crate::piece::{self, PieceId};
-use crate::{Catalog, Check, Error, FileState, Repository, Row, file};
+use crate::{Catalog, Check, Error, FileState, Origin, Repository, Row, file};
 use esker_index::backup::{Loss, LossFinder};
-use esker_types::{BlobId, DataId, blobs_of};
+use esker_index::keys;
+use esker_index::records::{DirectoryEntry, DirectoryState, Record as _};
+use esker_index::rows::RowsError;
+use esker_types::{BlobId, DataId, GroupId, blobs_of};
 use futures::stream::{self, LocalBoxStream, StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeSet;
 
@@ -116,6 +119,47 @@ impl Repository {
             }
         }
         Ok(losses)
+    }
+
+    /// The buckets that group 0 names and their own group lacks, because it is missing or of an earlier moment.
+    pub async fn missing_buckets(&self, catalog: &Catalog) -> Result<Vec<String>, Error> {
+        if catalog.origin == Origin::Live && catalog.skipped().is_empty() {
+            return Ok(Vec::new());
+        }
+        let is_in_doubt = |group: GroupId| match catalog.origin {
+            Origin::Live => catalog.skipped().contains(&group),
+            Origin::Salvaged { .. } => group != GroupId::DIRECTORY,
+        };
+        let mut saved = BTreeSet::new();
+        for (_, part) in catalog.groups().filter(|(group, _)| is_in_doubt(*group)) {
+            saved.extend(self.rows_under(part, &keys::buckets()).await?.into_iter().map(|(key, _)| key));
+        }
+        let (prefix, mut missing) = (keys::directories(), Vec::new());
+        for (key, value) in self.rows_under(catalog, &prefix).await? {
+            let entry =
+                DirectoryEntry::decode(value).map_err(|error| RowsError::corrupt(&key, error.to_string()))?;
+            // By id: the group may have an earlier bucket of the same name.
+            if is_in_doubt(entry.group)
+                && entry.state == DirectoryState::Active
+                && !saved.contains(&keys::bucket(entry.id)[..])
+            {
+                missing.push(String::from_utf8_lossy(&key[prefix.len()..]).into_owned());
+            }
+        }
+        Ok(missing)
+    }
+
+    async fn rows_under(&self, part: &Catalog, prefix: &[u8]) -> Result<Vec<Row>, Error> {
+        let (mut found, mut pieces) = (Vec::new(), self.rows(part));
+        while let Some(rows) = pieces.try_next().await? {
+            for (key, value) in rows.into_iter().filter(|(key, _)| key[..] >= *prefix) {
+                if !key.starts_with(prefix) {
+                    return Ok(found);
+                }
+                found.push((key, value));
+            }
+        }
+        Ok(found)
     }
 
     pub(crate) async fn blobs_in(&self, id: PieceId) -> Result<Vec<(BlobId, u64)>, Error> {

@@ -5,6 +5,7 @@ use super::lineage::{Lineage, survey};
 use esker_backup::{Catalog, Extent, Origin, Repository};
 use esker_cli::format::counted;
 use esker_cli::terminal;
+use esker_s3::times::format_iso8601;
 use std::collections::BTreeMap;
 
 /// What to do if no backup is named, and the repository has those of several stores.
@@ -37,6 +38,32 @@ pub(super) async fn choose(
     Ok(chosen)
 }
 
+/// Says how old each skipped group is, and whether a choice by name has passed over a salvage.
+pub(super) async fn warn_of_partial(repository: &Repository, chosen: &Catalog) -> Result<(), BackupError> {
+    if chosen.skipped().is_empty() {
+        return Ok(());
+    }
+    for group in chosen.skipped() {
+        let state = match chosen.further.get(group) {
+            Some(part) => format!("lacks all changes after {}", format_iso8601(part.time)),
+            None => "is missing".to_owned(),
+        };
+        terminal::note(&format!("esker: warning: the backup is partial: group {} {state}", group.0));
+    }
+    match repository.completed(chosen.clone()).await {
+        Ok(completed) if completed == *chosen => {}
+        Ok(completed) => terminal::note(&format!(
+            "esker: warning: a salvage has a later state of a skipped group. To use it, give --backup {}",
+            completed.name()
+        )),
+        Err(error) if error.is_unreadable_file() => {
+            terminal::note(&format!("esker: warning: an unreadable salvage may have a later state: {error}"));
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(())
+}
+
 /// A repair can give a name only to the coded data that the repository had by then.
 pub(super) async fn warn_of_early_repair(
     repository: &Repository,
@@ -60,11 +87,10 @@ async fn merged_salvage(
     all: &[Lineage],
     name: &str,
 ) -> Result<Catalog, BackupError> {
-    let salvaged = all.iter().filter(|it| it.origin != Origin::Live || it.is_partial);
-    for last in
-        salvaged.map(|it| ((it.cluster, it.is_partial), &it.name)).collect::<BTreeMap<_, _>>().into_values()
-    {
-        match repository.merged(last).await {
+    let last_salvages: BTreeMap<_, _> =
+        all.iter().filter(|it| it.origin != Origin::Live).map(|it| (it.cluster, it)).collect();
+    for candidate in last_salvages.into_values().chain(all.iter().rev().filter(|it| it.is_partial)) {
+        match repository.merged(&candidate.name).await {
             Ok(merged) if merged.name() == name => return Ok(merged),
             Err(error) if !error.is_unreadable_file() => return Err(error.into()),
             _ => {}

@@ -24,6 +24,12 @@ pub(super) struct Report {
     /// The further groups that did not answer, which makes the backup partial.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     skipped_groups: Vec<u16>,
+    /// Their buckets, which are as old as `groups` says.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    stale_buckets: BTreeSet<String>,
+    /// The buckets of which the backup has only the name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) missing_buckets: Vec<String>,
     /// The sequence of each bucket.
     buckets: BTreeMap<String, u64>,
     /// When each further group last changed; none for one that group 0 lists and the backup lacks.
@@ -129,6 +135,13 @@ impl Report {
             time: format_iso8601(catalog.time),
             salvaged: catalog.origin != Origin::Live,
             skipped_groups: catalog.skipped().iter().map(|group| group.0).collect(),
+            stale_buckets: catalog
+                .groups()
+                .filter(|(group, _)| catalog.skipped().contains(group))
+                .flat_map(|(_, part)| &part.buckets)
+                .map(|(name, _)| name.to_string())
+                .collect(),
+            missing_buckets: Vec::new(),
             buckets: catalog
                 .groups()
                 .flat_map(|(_, part)| &part.buckets)
@@ -158,7 +171,7 @@ impl Report {
         }
     }
 
-    /// Lists the versions and uploads that use missing data.
+    /// Lists the missing buckets, and the versions and uploads that use missing data.
     pub(super) async fn with_missing(
         self,
         repository: &Repository,
@@ -166,7 +179,8 @@ impl Report {
         missing: BTreeSet<DataId>,
     ) -> Result<Report, Error> {
         let losses = repository.losses(catalog, missing).await?;
-        Ok(Report { lost: losses.into_iter().map(Lost::from).collect(), ..self })
+        let missing_buckets = repository.missing_buckets(catalog).await?;
+        Ok(Report { missing_buckets, lost: losses.into_iter().map(Lost::from).collect(), ..self })
     }
 
     /// Whether data is missing whose loss nobody has accepted.
@@ -190,7 +204,8 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "Backup {} of cluster {}, as of {}", self.name, self.cluster, self.time)?;
         for (bucket, sequence) in &self.buckets {
-            writeln!(f, "  {bucket} at sequence {sequence}")?;
+            let stale = if self.stale_buckets.contains(bucket) { " (stale)" } else { "" };
+            writeln!(f, "  {bucket} at sequence {sequence}{stale}")?;
         }
         if let Some((all, new)) = self.bytes.zip(self.new_bytes) {
             writeln!(f, "Copied {} of {}.", bytes(new), bytes(all))?;
@@ -203,21 +218,26 @@ impl fmt::Display for Report {
             )?;
         }
         if !self.skipped_groups.is_empty() {
-            writeln!(
-                f,
-                "It is partial: these Raft groups did not answer, and only earlier backups have their buckets."
-            )?;
+            writeln!(f, "It is partial: these Raft groups did not answer when it was taken.")?;
         }
         for (group, time) in
             self.groups.iter().filter(|(group, _)| self.salvaged || self.skipped_groups.contains(group))
         {
             match time {
-                Some(time) => writeln!(f, "Group {group} is as of {time}.")?,
+                Some(time) if self.salvaged => writeln!(f, "Group {group} is as of {time}.")?,
+                Some(time) => writeln!(
+                    f,
+                    "Group {group} is stale: it is as of {time}, and its buckets lack all later changes."
+                )?,
                 None => writeln!(
                     f,
                     "Group {group} is missing: its buckets are lost unless a node that has it is salvaged."
                 )?,
             }
+        }
+        if !self.missing_buckets.is_empty() {
+            let names = self.missing_buckets.join(", ");
+            writeln!(f, "These buckets are not in the backup, so restores lose them: {names}.")?;
         }
         f.write_str(&list(&self.lost))?;
         if let Some(fingerprint) = &self.identity_key {

@@ -1,6 +1,6 @@
 //! `esker restore`: checks a backup and the settings, and fills this machine's data directories for a new cluster.
 
-use super::choice::{Ambiguity, choose, warn_of_early_repair};
+use super::choice::{Ambiguity, choose, warn_of_early_repair, warn_of_partial};
 use super::fill::{Filled, Restoring};
 use super::founders::{self, Founders};
 use super::location::Location;
@@ -87,6 +87,7 @@ impl Restore {
         let ambiguity = if self.check { Ambiguity::Warn } else { Ambiguity::Refuse };
         let catalog = choose(&repository, self.backup, ambiguity).await?;
         warn_of_early_repair(&repository, &catalog).await?;
+        warn_of_partial(&repository, &catalog).await?;
         let report = async |missing| Report::new(&catalog).with_missing(&repository, &catalog, missing).await;
         let render =
             |report: &Report, conclusion: &str| output(format!("{report}{conclusion}"), json!(report));
@@ -96,7 +97,7 @@ impl Restore {
         };
         let Some(settings) = settings else {
             let report = report(repository.missing(&catalog).await?).await?;
-            if report.has_new_losses() || catalog.lacks_groups() {
+            if report.has_new_losses() || !report.missing_buckets.is_empty() || catalog.lacks_groups() {
                 return Err(refuse(&render(&report, ""), "the backup is incomplete"));
             }
             for (_, part) in catalog.groups() {

@@ -115,11 +115,14 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
         })
         .expect("the groups have different voters");
     let outage = format!("group {stopped} has no leader");
+    let stopped_group = stopped;
     let (stopped, serving) = (bucket_in(&cluster, stopped).await, bucket_in(&cluster, serving).await);
     stopped.put("key", b"kept").await;
     let repository = scratch_dir();
     let back_up = |node: &Node| esker_aws(node, &["backup", text(repository.path()), "--keep", "1"]);
     back_up(cluster.node(0)).success();
+    cluster.admin_signed(0, &["groups", "assign", "unsaved", "--to", &stopped_group.to_string()]).success();
+    make_bucket(cluster.node(0).s3(), "unsaved");
     let members: Vec<String> = cluster.nodes().iter().map(Node::cluster_address).collect();
     let gateway = cluster.add_with(&["--join", &members.join(","), "--roles", "gateway"]);
     cluster.await_ready();
@@ -160,8 +163,7 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
     let partial = back_up(cluster.node(asked));
     assert!(partial.stdout.contains("It is partial"), "{}{}", partial.stdout, partial.stderr);
     assert!(partial.failure().contains("needs all groups"));
-    let names = run(esker().args(["restore", "--list", text(repository.path())])).success();
-    assert!(names.lines().map(|name| name.ends_with("-partial")).eq([false, true]), "{names}");
+    check_partial(text(repository.path()), stopped_group);
     make_bucket(cluster.node(asked).s3(), "meanwhile");
     cluster.await_ready();
 
@@ -177,6 +179,20 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
     for (name, key, body) in [(stopped.name, "key", "kept"), (serving.name, "new", "x")] {
         let bucket = Bucket { client: sdk::patient_client(copy.node(0)), name };
         assert_eq!(bucket.get(key).await.as_deref(), Some(body.as_bytes()));
+    }
+}
+
+/// The second backup is partial, and the first one is older than the stopped group's bucket `unsaved`.
+fn check_partial(repository: &str, stopped: u64) {
+    let names = run(esker().args(["restore", "--list", repository])).success();
+    assert!(names.lines().map(|name| name.ends_with("-partial")).eq([false, true]), "{names}");
+    for choice in [&[][..], &["--backup", names.lines().last().expect("there are two")]] {
+        let checked = run(esker().args(["restore", "--check", repository]).args(choice));
+        for line in [&format!("Group {stopped} is stale: it is as of 2"), "(stale)", "lose them: unsaved."] {
+            assert!(checked.stdout.contains(line), "{}", checked.stdout);
+        }
+        let told = checked.failure();
+        assert!(told.contains("warning: the backup is partial") && told.contains("incomplete"), "{told}");
     }
 }
 
@@ -219,7 +235,7 @@ async fn one_node_with_shards_is_replaced_beside_a_stopped_group_but_no_second_o
     replace(&cluster, 5, None);
     cluster.node_mut(4).kill9();
     replace(&cluster, 1 - asked, Some("bring its voters back"));
-    replace(&cluster, 4, Some("Coded objects may be lost"));
+    replace(&cluster, 4, Some("has no majority, so its stripes can't be checked"));
     [1 - asked, 4].into_iter().for_each(|index| cluster.node_mut(index).start());
     cluster.await_served(&bucket.name).await;
     assert!(bucket.get("key").await.as_deref() == Some(&body[..]));
