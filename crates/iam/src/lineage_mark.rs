@@ -106,7 +106,8 @@ impl LineageMark {
     pub fn mounted(mut self, now: Timestamp, mount: &str) -> LineageMark {
         let count = self.count();
         let Mounts { known, recent, cleared } = self.mounts.get_or_insert_default();
-        if !known.is_empty() && known.iter().all(|other| other != mount) {
+        // The first mount is on probation too: the store may have been cloned before it noted any.
+        if known.iter().all(|other| other != mount) {
             recent.truncate(DIRECTORIES_MAX - 1);
             recent.push((count, now.0));
         }

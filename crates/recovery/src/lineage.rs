@@ -232,8 +232,9 @@ mod tests {
             }
             verdict(&Vec::from_iter(&all))
         };
-        assert_eq!(prunable(&[(10, "a"), (11, "a")]), "0 10 11 | ");
-        assert_eq!(prunable(&[(10, "a"), (11, "b"), (18, "b")]), "11 18 | ");
+        assert_eq!(prunable(&[(10, "a"), (11, "a")]), "10 11 | ", "it may have been cloned before");
+        assert_eq!(prunable(&[(10, "a"), (18, "a")]), "0 10 18 | ");
+        assert_eq!(prunable(&[(10, "a"), (11, "b"), (18, "b")]), "0 11 18 | ");
         assert_eq!(prunable(&[(10, "a"), (11, "b"), (19, "b")]), "0 10 11 19 | ");
         assert_eq!(prunable(&[(10, "a"), (11, "b"), (19, "b"), (20, "c")]), "20 | ");
         assert_eq!(prunable(&[(10, "a"), (20, "b"), (30, "c")]), "0 10 30 | ", "it always reboots");

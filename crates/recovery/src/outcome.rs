@@ -50,7 +50,8 @@ impl Outcome {
         }
         if !pruned.unrecognized.is_empty() {
             text += "These backups have this cluster's id, but may be of another restore of the same backup or of another \
-                     copy of the data directory, so --keep leaves them. A reboot looks like such a copy for eight days. \
+                     copy of the data directory, so --keep leaves them. A reboot, or the upgrade to format level 6, \
+                     looks like such a copy for eight days. \
                      Give each store its own repository. To remove one, delete its file in backups/.\n";
             text.extend(pruned.unrecognized.iter().map(|name| format!("  {name}\n")));
         }

@@ -30,14 +30,16 @@ fn a_release_without_backup_marks_and_this_one_share_a_repository_that_is_pruned
         AwsCli::new(server).other(command, &[("ESKER_DATA_DIR", restored.path().to_str().expect("UTF-8"))])
     };
 
-    // A cluster that was never restored recognises its backups without a mark, before its upgrade and after it.
+    // A cluster that was never restored recognises its backups without a mark. After its upgrade they stay for a while,
+    // since it may be a clone.
     let mut source = Server::start_with(Options::default().binary(&old));
     run(&old, &source, "backup").success();
     assert!(run(&new, &source, "backup --keep 1").success().contains("Removed 1 old backup"));
     run(&old, &source, "restore --without-identity-key").success();
     assert!(source.sigterm_and_wait().success());
     let later = upgraded(source.data_dir());
-    assert!(run(&new, &later, "backup --keep 1").success().contains("Removed 1 old backup"));
+    let said = run(&new, &later, "backup --keep 1").success();
+    assert!(said.contains("Removed 0 old backups") && said.contains("eight days"), "{said}");
 
     // A restored one does not.
     let mut copy = Server::start_in(restored.path(), Options::default().binary(&old)).expect("it starts");
@@ -48,5 +50,5 @@ fn a_release_without_backup_marks_and_this_one_share_a_repository_that_is_pruned
     let copy = upgraded(restored.path());
     let said = run(&new, &copy, "backup --keep 1").success();
     assert!(said.contains("Removed 0 old backups") && said.contains("another restore"), "{said}");
-    assert_eq!(run(&old, &copy, "restore --list").success().lines().count(), 4);
+    assert_eq!(run(&old, &copy, "restore --list").success().lines().count(), 5);
 }
