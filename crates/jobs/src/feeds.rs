@@ -14,7 +14,8 @@ use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ChangeDelivery, DeliveryChange, TrimFeed};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{
-    DeliveryStatus, FeedStatus, ListDeliveries, ListFeeds, ListMirrors, MirrorStatus, ReaderStatus,
+    DeliveryStatus, FeedStatus, GetRestored, ListDeliveries, ListFeeds, ListMirrors, MirrorStatus,
+    ReaderStatus,
 };
 use esker_index::records::{MirrorStage, ReaderRecord, ReaderState};
 use esker_rpc::Proposer;
@@ -125,6 +126,7 @@ impl Feeds {
             let now = self.proposer.expiry_time(self.group).await?;
             if status.position.is_none()
                 || status.unread_since.is_some_and(|since| since.plus_millis(lag_millis) <= now)
+                    && !self.has_restored_backlog(&status).await?
             {
                 let cancel = ChangeDelivery {
                     bucket: status.bucket,
@@ -138,6 +140,15 @@ impl Feeds {
             }
         }
         Ok(())
+    }
+
+    /// Events from a backup have aged while nobody could deliver them. Trimming decides when they expire.
+    async fn has_restored_backlog(&self, status: &DeliveryStatus) -> Result<bool, Interrupted> {
+        if self.proposer.level(self.group) < FormatLevel::Six {
+            return Ok(false);
+        }
+        let restored = self.proposer.ask(self.group, GetRestored { bucket: status.bucket }).await?;
+        Ok(restored.zip(status.position).is_some_and(|(restored, at)| at.sequence < restored.sequence))
     }
 
     /// Proposes one step for each feed. Returns those that need another.

@@ -6,6 +6,7 @@ use esker_env::ManualClock;
 use esker_index::command::{
     AdjustTime, ChangeReader, CommandBody, PutNotifications, PutVersioning, RaiseLevel, ReaderChange,
 };
+use esker_index::restore::{Suspended, suspend};
 use esker_rpc::testing::{MemoryMetadata, sample};
 use esker_types::VersioningState;
 use std::io::{pipe, read_to_string};
@@ -17,6 +18,7 @@ const ADD: ReaderChange = ReaderChange::Add { lag_seconds_max: None };
 
 struct World {
     clock: Arc<ManualClock>,
+    metadata: Arc<MemoryMetadata>,
     job: Feeds,
 }
 
@@ -24,9 +26,9 @@ impl World {
     async fn new(interval: Duration) -> World {
         let clock = sample::clock();
         let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = sample::proposer(metadata, clock.clone());
+        let proposer = sample::proposer(metadata.clone(), clock.clone());
         let job = Feeds::new(GROUP, proposer, FeedTiming { interval, ..FeedTiming::default() });
-        let world = World { clock, job };
+        let world = World { clock, metadata, job };
         world.commit(RaiseLevel { level: FormatLevel::Five }.into()).await;
         world
     }
@@ -124,6 +126,23 @@ async fn a_jump_of_the_clock_cancels_no_paused_delivery_until_it_is_confirmed() 
         world.round().await;
         let left = world.job.proposer.ask(GROUP, ListDeliveries { only_due: false }).await;
         assert_eq!(left.expect("it answers").len(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_delivery_that_is_ending_expires_only_once_its_bucket_is_in_use_again() {
+    let mut world = with_paused_deliveries().await;
+    world.commit(RaiseLevel { level: FormatLevel::Six }.into()).await;
+    suspend(world.metadata.rows().entry(GROUP).or_default(), &mut Suspended::default()).unwrap();
+    for expected in [2, 1] {
+        for _ in 0..16 {
+            world.clock.advance(12 * HOUR);
+            world.commit(AdjustTime::Tick.into()).await;
+            world.round().await;
+        }
+        let left = world.job.proposer.ask(GROUP, ListDeliveries { only_due: false }).await;
+        assert_eq!(left.expect("it answers").len(), expected);
+        world.delete(BucketId(1), "later".to_owned()).await;
     }
 }
 
