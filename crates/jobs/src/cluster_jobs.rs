@@ -8,23 +8,21 @@ use esker_cluster::stripe::NodeReport;
 use esker_index::command::{PutHistory, SetErasure};
 use esker_index::outcome::Refusal;
 use esker_index::query::{
-    GetErasureStatus, GetGroupSummary, GetTopology, ListPausedByRestore, ListSchedules,
+    GetErasureStatus, GetGroupSummary, GetTopology, ListPausedByRestore, SurveySnapshots,
 };
-use esker_index::records::ReportSource;
+use esker_index::records::{ReportSource, ScheduleRecord};
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{FormatLevel, GroupId};
+use esker_types::{BucketId, FormatLevel, GroupId};
 use std::sync::Arc;
 
 /// Background erasure coding, which each storage node does for its own replicas.
 const CODING: &str = "coding";
 /// How many buckets the reason of a pause names.
 const NAMED_MAX: usize = 3;
-/// How many schedules of a group are checked for a pause. They fit into one reply.
-const SCHEDULES_MAX: usize = 10_000;
 
 /// The names of the jobs that `start.rs` gives to leaders.
 const LEADER_KINDS: [&str; 14] = [
@@ -122,17 +120,21 @@ async fn lifecycle_pause(objects: &Objects) -> Result<Option<String>, S3Error> {
 
 /// Says which buckets have schedules that a restore or the removal of their author has paused, if any have.
 async fn schedule_pause(objects: &Objects) -> Result<Option<String>, S3Error> {
+    let (metadata, now) = (&objects.metadata, objects.clock.now());
+    let is_removed = |author: &str| objects.identities.latest().is_removed(author);
+    let is_paused = |it: &ScheduleRecord| it.is_paused || it.author.as_deref().is_some_and(is_removed);
     let mut names = Vec::new();
-    for group in objects.metadata.groups_at(FormatLevel::Six).await? {
-        for (bucket, schedule) in objects.metadata.ask(group, ListSchedules { limit: SCHEDULES_MAX }).await? {
-            if schedule.is_paused
-                || schedule.author.is_some_and(|author| objects.identities.latest().is_removed(&author))
-            {
-                names.push(bucket.to_string());
-            }
+    for group in metadata.groups_at(FormatLevel::Five).await? {
+        let mut next = Some(BucketId(0));
+        while let Some(from) = next
+            && names.len() <= NAMED_MAX
+        {
+            let (page, following) = metadata.ask(group, SurveySnapshots { from, now }).await?;
+            let paused = page.iter().filter(|bucket| bucket.schedules.iter().any(|(_, it)| is_paused(it)));
+            names.extend(paused.map(|bucket| bucket.name.to_string()));
+            next = following;
         }
     }
-    names.dedup();
     Ok(some_of(names).map(|names| format!("Snapshot schedules are paused in {names}.")))
 }
 

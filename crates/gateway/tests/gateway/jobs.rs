@@ -3,13 +3,16 @@
 use crate::support::people::{call, put_document, put_policy, user};
 use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
 use esker_index::command::{
-    BatchChange, CommandBody, CreateBatchJob, Guard, PutVersioning, SetErasure, StartJob,
+    BatchChange, ChangeSnapshots, CommandBody, CreateBatchJob, Guard, PutVersioning, SetErasure,
+    SnapshotChange, StartJob,
 };
 use esker_index::query::{Detail, GetVersion};
-use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec};
+use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec, Schedule};
 use esker_objects::route::BucketRef;
+use esker_rpc::testing::sample;
 use esker_types::{
-    BucketName, Code, ErasureMode, FormatLevel, GroupId, MfaDelete, ObjectKey, VersioningState,
+    BucketId, BucketName, Code, ErasureMode, FormatLevel, GroupId, MfaDelete, ObjectKey, SnapshotName,
+    VersioningState,
 };
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -404,4 +407,24 @@ async fn what_is_wrong_or_too_new_is_refused() {
         assert_eq!(ask(&world, &root, method, query).await.error().0, status, "{query}");
     }
     assert_eq!(listed(&world, &root, "&bucket=bucket&ended=true").await, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn a_paused_schedule_is_found_behind_ten_thousand_others() {
+    let world = world(None, &[]).await;
+    let run = async |body| world.objects.metadata.propose(GroupId::DIRECTORY, body, None).await.unwrap();
+    let schedule = Some(Schedule { every_seconds: 60, count: 1, lock_seconds: None });
+    for number in 1_000..=2_000 {
+        let bucket = BucketId(number);
+        run(sample::open_bucket(bucket, &format!("bucket-{number}")).into()).await;
+        for at in 0..Schedule::PER_BUCKET_MAX {
+            let name = SnapshotName::parse(&format!("s{at}")).unwrap();
+            // No user has this id.
+            let author = (number == 2_000).then(|| format!("AIDA{}", "A".repeat(17)));
+            let change = SnapshotChange::Schedule { name, schedule, may_drop: false, author };
+            run(ChangeSnapshots { bucket, change }.into()).await;
+        }
+    }
+    let jobs = parsed(world.get("/_esker/Jobs?action=list").send().await).to_string();
+    assert!(jobs.contains("Snapshot schedules are paused in bucket-2000."), "{jobs}");
 }
