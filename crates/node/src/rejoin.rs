@@ -1,7 +1,7 @@
 //! `--rejoin-as-new`: moves a node's files aside, so that it joins its cluster as a new node. Nothing is deleted.
 //!
 //! The flag names the node that it replaces, so it does nothing when it is left in a unit file. A node with only some of its
-//! files could vote as if it had promised nothing; so the folder [`MOVING`] exists from before the first move until after the
+//! files could vote as if it had promised nothing; so the folder `replaced.tmp` exists from before the first move until after the
 //! last one, and a start that finds it finishes the work.
 
 use crate::settings::{Beginning, Settings, WithoutData};

@@ -4,8 +4,8 @@
 //! and were given the same list does it choose a cluster id, write its plan to disk, tell every peer, and begin the
 //! first Raft group. Each step is durable before the next one, and repeated after a crash.
 //!
-//! **Architecture Invariant:** what to do next is decided by [`decide()`] and [`accept`] alone, which do no IO. A
-//! [`Clearance`] can only hold a new store back.
+//! **Architecture Invariant:** what to do next is decided by `decide` and `accept` alone, which do no IO. A
+//! `Clearance` can only hold a new store back.
 
 mod clearance;
 mod decide;

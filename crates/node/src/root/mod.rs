@@ -1,7 +1,7 @@
 //! The keys of root: one set for the whole cluster, as a row of its first group.
 //!
-//! What a node's own settings give ([`local`]) counts until there is that row, which is made of it. From then on a node compares
-//! both at each start, and [`decide`] says what becomes of a difference.
+//! What a node's own settings give (`local`) counts until there is that row, which is made of it. From then on a node compares
+//! both at each start, and `decide` says what becomes of a difference.
 
 mod decide;
 mod last_start;
