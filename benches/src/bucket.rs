@@ -18,6 +18,27 @@ const BUCKET: BucketId = BucketId(1);
 /// How many commands are committed together while a large bucket is filled.
 const FILL_BATCH: usize = 500;
 
+/// The command that takes a bucket's name.
+pub(crate) fn create(name: BucketName, owner: &str) -> CreateBucket {
+    let owner = owner.to_owned();
+    CreateBucket { name, owner, group: GroupId::DIRECTORY, lock: None, settings: vec![], origin: None }
+}
+
+/// The commands that follow it.
+pub(crate) fn finish_creation(
+    create: CreateBucket,
+    bucket: BucketId,
+    state: VersioningState,
+) -> Vec<CommandBody> {
+    let CreateBucket { name, owner, lock, settings, origin, .. } = create;
+    let open = OpenBucket { bucket, name: name.clone(), owner, lock, settings, origin };
+    let mut commands = vec![open.into(), ActivateBucket { name, bucket }.into()];
+    if state != VersioningState::Unversioned {
+        commands.push(PutVersioning { bucket, state, mfa_delete: None }.into());
+    }
+    commands
+}
+
 /// A bucket alone on its engine.
 #[derive(Debug)]
 pub struct Bucket {
@@ -33,34 +54,9 @@ impl Bucket {
     /// If the engine fails or a command is refused; so do all other methods.
     pub fn new(engine: Arc<dyn Engine>, versioning: VersioningState) -> Bucket {
         let bucket = Bucket { rows: EngineRows::new(engine), commands: Cell::new(0) };
-        let name = || BucketName::parse("my-bucket").expect("a name");
-        let owner = || "root".to_owned();
-        bucket.run(
-            CreateBucket {
-                name: name(),
-                owner: owner(),
-                group: GroupId(0),
-                lock: None,
-                settings: vec![],
-                origin: None,
-            }
-            .into(),
-        );
-        bucket.run(
-            OpenBucket {
-                bucket: BUCKET,
-                name: name(),
-                owner: owner(),
-                lock: None,
-                settings: vec![],
-                origin: None,
-            }
-            .into(),
-        );
-        bucket.run(ActivateBucket { name: name(), bucket: BUCKET }.into());
-        if versioning != VersioningState::Unversioned {
-            bucket.run(PutVersioning { bucket: BUCKET, state: versioning, mfa_delete: None }.into());
-        }
+        let create = create(BucketName::parse("my-bucket").expect("a name"), "root");
+        bucket.run(create.clone().into());
+        finish_creation(create, BUCKET, versioning).into_iter().for_each(|body| bucket.run(body));
         bucket
     }
 

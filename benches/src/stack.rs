@@ -4,22 +4,22 @@
 //! without the fifty gigabytes that its parts would have. What is missing of a node is what works beside requests
 //! (repairs, collection, other nodes) and the placement of blobs: there is one place.
 
+use crate::bucket::{create, finish_creation};
 use crate::client::sign::{ACCESS_KEY, REGION, SECRET_KEY};
 use async_trait::async_trait;
 use esker_env::{Clock, Disk, OsDisk, OsRandom, Random, SystemClock};
 use esker_gateway::{Gateway, Health, Listeners, NoIdentityKey, Probe, RootCredentials, SecretKey};
-use esker_index::command::{ActivateBucket, CommandBody, CreateBucket, OpenBucket, PutVersioning};
+use esker_index::command::CommandBody;
 use esker_index::outcome::Done;
 use esker_kv::{EngineKind, Options};
 use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata as _, Proposal, PutHint, Storage as _, StorageError,
-    StoredBlob, Unconfirmed,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata as _, Proposal, Proposer, PutHint, Storage as _,
+    StorageError, StoredBlob, Unconfirmed,
 };
 use esker_storage::{ClusterChoice, DataDir, IndexStart, SegmentStore, StorageOptions};
 use esker_types::{
-    BlobId, BucketId, BucketName, ByteRange, Fence, GroupId, PlacementEpoch, PlacementGroup, RequestId,
-    VersioningState,
+    BlobId, BucketId, BucketName, ByteRange, Fence, GroupId, PlacementEpoch, PlacementGroup, VersioningState,
 };
 use esker_wal::{Wal, WalOptions};
 use std::error::Error;
@@ -34,8 +34,6 @@ use tokio_util::sync::CancellationToken;
 pub const GROUP: GroupId = GroupId::DIRECTORY;
 /// A placement group that never moves.
 const FENCE: Fence = Fence { group: PlacementGroup(0), epoch: PlacementEpoch(1) };
-/// How long a command may take.
-const DEADLINE_MILLIS: u64 = 30_000;
 /// As a node alone has it.
 const ENTRIES_PER_SNAPSHOT: u64 = 10_000;
 const ENTRIES_KEPT: u64 = 1_000;
@@ -124,9 +122,8 @@ impl Stack {
     pub async fn propose(&self, body: CommandBody) -> Result<Done, Failure> {
         let parts = self.parts.clone();
         let work = async move {
-            let request = RequestId::from_bytes(*OsRandom.uuid_v4().as_bytes());
-            let deadline = parts.clock.now().plus_millis(DEADLINE_MILLIS);
-            Ok(parts.metadata.propose(GROUP, Proposal { request, deadline, body }).await??)
+            let proposal = Proposal::new(body, Proposer::LIFETIME, &*parts.clock, &OsRandom);
+            Ok(parts.metadata.propose(GROUP, proposal).await??)
         };
         match &self.runtime {
             Some(runtime) => runtime.spawn(work).await?,
@@ -139,28 +136,13 @@ impl Stack {
     /// # Errors
     /// A command is refused.
     pub async fn make_bucket(&self, name: &str) -> Result<BucketId, Failure> {
-        let name = BucketName::parse(name)?;
-        let owner = RootCredentials::ACCOUNT.to_owned();
-        let create = CreateBucket {
-            name: name.clone(),
-            owner: owner.clone(),
-            group: GROUP,
-            lock: None,
-            settings: vec![],
-            origin: None,
-        }
-        .into();
-        let Done::BucketCreating { bucket, .. } = self.propose(create).await? else {
+        let create = create(BucketName::parse(name)?, RootCredentials::ACCOUNT);
+        let Done::BucketCreating { bucket, .. } = self.propose(create.clone().into()).await? else {
             return Err("a bucket has an incarnation".into());
         };
-        self.propose(
-            OpenBucket { bucket, name: name.clone(), owner, lock: None, settings: vec![], origin: None }
-                .into(),
-        )
-        .await?;
-        self.propose(ActivateBucket { name, bucket }.into()).await?;
-        self.propose(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into())
-            .await?;
+        for body in finish_creation(create, bucket, VersioningState::Enabled) {
+            self.propose(body).await?;
+        }
         Ok(bucket)
     }
 }
