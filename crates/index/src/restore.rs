@@ -33,18 +33,24 @@ pub fn suspend(rows: &mut dyn Rows, suspended: &mut Suspended) -> Result<(), Row
     let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
     let buckets: Vec<(BucketId, BucketRecord)> =
         records_under(rows, &keys::buckets(), |row| RowKind::Bucket.bucket_of(row))?;
-    for (id, record) in buckets.into_iter().filter(|(_, record)| record.phase == BucketPhase::Open) {
+    for (id, record) in buckets {
+        // A deleted bucket may still have events to deliver.
+        let is_open = record.phase == BucketPhase::Open;
+        if !is_open && (record.phase != BucketPhase::Sealed || delivery::of_bucket(rows, id)?.is_empty()) {
+            continue;
+        }
         let mut bucket = Bucket { rows: &mut *rows, group: &group, id, record: &record };
         // The original may itself have been restored.
         let earlier: Option<RestoredRecord> = load(bucket.rows, &keys::restored(id))?;
         let restored = RestoredRecord {
             sequence: record.sequence,
             as_of: earlier.map_or(group.clock().expiry_time(), |earlier| earlier.as_of),
-            pauses_lifecycle: bucket.pause_lifecycle()? || earlier.is_some_and(|it| it.pauses_lifecycle),
+            pauses_lifecycle: is_open
+                && (bucket.pause_lifecycle()? || earlier.is_some_and(|it| it.pauses_lifecycle)),
         };
         bucket.save(keys::restored(id), &restored);
         suspended.lifecycle.extend(restored.pauses_lifecycle.then(|| record.name.clone()));
-        suspended.readers.extend(bucket.expire_readers()?.then(|| record.name.clone()));
+        suspended.readers.extend((is_open && bucket.expire_readers()?).then(|| record.name.clone()));
         suspended.deliveries.extend(bucket.interrupt_deliveries()?.then(|| record.name.clone()));
     }
     let tag = RowKind::Target.tag();

@@ -9,7 +9,7 @@ use crate::keys::{self, RowKind};
 use crate::outcome::{Done, Refusal};
 use crate::records::{
     BucketPhase, BucketRecord, DeliveryRecord, DeliveryState, Position, ReaderRecord, ReaderState,
-    SettingKind, SettingRecord, TargetRecord,
+    RestoredRecord, SettingKind, SettingRecord, TargetRecord,
 };
 use crate::rows::RowsError;
 use crate::store::{load, rows_under};
@@ -200,7 +200,7 @@ pub(crate) fn change(context: &mut Context<'_>, command: &ChangeDelivery) -> App
     Ok(Ok(outcome))
 }
 
-/// Nobody trims the feed of a deleted bucket, so its readers' lag is judged here.
+/// Nobody trims the feed of a deleted bucket, so its readers' lag is judged here. Changes from a backup are exempt.
 fn has_missed_changes(
     context: &Context<'_>,
     bucket: &BucketRecord,
@@ -208,7 +208,9 @@ fn has_missed_changes(
 ) -> Result<bool, RowsError> {
     let Some((feed, position)) = place else { return Ok(true) };
     let unread_since = feed.date_after(context.rows, position.sequence)?;
+    let restored: Option<RestoredRecord> = load(context.rows, &keys::restored(feed.bucket))?;
     Ok(bucket.phase == BucketPhase::Sealed
+        && restored.is_none_or(|restored| restored.sequence <= position.sequence)
         && unread_since.is_some_and(|date| reader_at(*position).expires_at(date) <= context.expiry_time()))
 }
 

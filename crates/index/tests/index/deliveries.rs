@@ -14,8 +14,8 @@ use crate::support::rows::Group;
 use esker_index::backup::portable;
 use esker_index::command::DeliveryChange::{Cancel, Claim, Pause, Report, Resume, SkipAll, SkipOne};
 use esker_index::command::{
-    CommandBody, DeliveryChange, DeliveryReport, Guard, NewData, PurgeBucket, PutNotifications, ReaderChange,
-    RemoveBucket, SealBucket, TrimFeed,
+    CommandBody, DeliveryChange, DeliveryReport, Guard, NewData, PurgeBucket, PutNotifications, RaiseLevel,
+    ReaderChange, RemoveBucket, SealBucket, TrimFeed,
 };
 use esker_index::keys::RowKind;
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
@@ -23,7 +23,9 @@ use esker_index::query::{
     DeliveryPage, DeliveryStatus, GetBucketSetting, ListDeliveries, ListUnfinished, ReadDelivery, SettingKind,
 };
 use esker_index::records::{Position, ReaderRecord};
+use esker_index::restore::{Suspended, suspend};
 use esker_index::rows::{MemoryRows, Rows as _};
+use esker_types::FormatLevel;
 
 const LAG_MILLIS: u64 = ReaderRecord::LAG_SECONDS_DEFAULT as u64 * 1000;
 
@@ -193,6 +195,19 @@ fn a_deleted_bucket_waits_no_longer_than_a_reader_may_lag() {
     assert!(purge(&mut group));
     group.now = group.now.plus_millis(LAG_MILLIS);
     assert_eq!(claim(&mut group), Ok(Done::Gap));
+    assert!(!purge(&mut group));
+}
+
+#[test]
+fn the_restored_events_of_a_deleted_bucket_do_not_expire() {
+    let mut group = notifying();
+    let [_, last] = delete_bucket(&mut group);
+    assert!(purge(&mut group));
+    group.now = group.now.plus_millis(LAG_MILLIS);
+    group.run(RaiseLevel { level: FormatLevel::Six }.into()).expect("it is raised");
+    suspend(&mut group.rows, &mut Suspended::default()).expect("the rows are readable");
+    assert_eq!(claim(&mut group), Ok(Done::Nothing));
+    deliver(&mut group, last);
     assert!(!purge(&mut group));
 }
 
