@@ -350,11 +350,6 @@ pub fn completed(bucket: BucketId, upload: UploadId) -> Vec<u8> {
     RowKind::Completed.key().bucket(bucket).raw(upload.as_bytes()).0
 }
 
-/// The start of a bucket's completed uploads.
-pub fn bucket_completed(bucket: BucketId) -> Vec<u8> {
-    RowKind::Completed.of_bucket(bucket)
-}
-
 /// When a completed upload is forgotten.
 pub fn completed_until(time: Timestamp, bucket: BucketId, upload: UploadId) -> Vec<u8> {
     RowKind::CompletedUntil.key().raw(&time.0.to_be_bytes()).bucket(bucket).raw(upload.as_bytes()).0

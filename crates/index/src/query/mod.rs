@@ -79,7 +79,7 @@ spec::queries! {
     ReadChanges, GetFeed, ListFeeds,
     ReadDelivery, ListDeliveries, GetReplication,
     GetTarget, ListTargets, PeekQueue, CountInFlight, GetMessages, HasDroppedQueues,
-    ListSnapshots, CountExclusive, ListKept, GetStoredVersion, SurveySnapshots, PlanErase, PlanRelease, ListSchedules,
+    ListSnapshots, CountExclusive, ListKept, GetStoredVersion, SurveySnapshots, PlanErase, PlanRelease,
     GetMirror, ListMirrors, GetSourceHead, CopyForMirror, ReadForMirror,
     GetLoss, ListUnreadable,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,

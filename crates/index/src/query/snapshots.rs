@@ -12,7 +12,7 @@ use crate::records::{
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::snapshots::{self, Showing, pins_from, queued_after};
-use crate::store::scan::{bucket_of, collect, decode, key_of};
+use crate::store::scan::{bucket_of, decode, key_of};
 use crate::store::{load, manifest_of, open_bucket, rows_from, stored};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, SnapshotName, Timestamp};
@@ -351,28 +351,5 @@ impl QuerySpec for SurveySnapshots {
             }
         }
         Ok((page, None))
-    }
-}
-
-/// The schedules of all buckets, in the order of their ids.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListSchedules {
-    /// Most schedules.
-    pub limit: usize,
-}
-wire! { ListSchedules { limit } }
-
-impl QuerySpec for ListSchedules {
-    const NUMBER: u8 = 188;
-    const LEVEL: FormatLevel = FormatLevel::Six;
-    type Answer = Vec<(BucketName, ScheduleRecord)>;
-
-    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
-        let kind = RowKind::Schedule;
-        collect(rows, kind.tag(), &keys::prefix_end(kind.tag()), self.limit, &mut |row, value| {
-            let id = kind.bucket_of(row).ok_or_else(|| RowsError::corrupt(row, "malformed key"))?;
-            let schedule = decode::<ScheduleRecord>(row, value.clone())?;
-            Ok(open_bucket(rows, id)?.map(|bucket| (bucket.name, schedule)))
-        })
     }
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use esker_index::command::{Command, CommandBody, ReaderChange, ReleaseKept, ReleasePlanned, SnapshotChange};
 use esker_index::keys::RowKind;
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{Answer, ListSchedules, PlanErase, PlanRelease};
+use esker_index::query::{Answer, PlanErase, PlanRelease};
 use esker_index::rows::{MemoryRows, Overlay, ReadRows, RowsError, Visit};
 use esker_types::{FormatLevel, RequestId, Sequence, VersioningState};
 use expect_test::expect_file;
@@ -184,8 +184,6 @@ fn the_bytes_of_plans_are_pinned() {
         ("command: release", command(release.clone().into())),
         ("query: release", query(PlanRelease { bucket: BUCKET })),
         ("answer: release", answer_at(FormatLevel::Six, Answer::PlanRelease(Some(release)))),
-        ("query: schedules", query(ListSchedules { limit: 4 })),
-        ("answer: schedules", group.answer_bytes(ListSchedules { limit: 4 })),
     ];
     pinned(&all, &expect_file!["../../golden/level-6-erase.txt"]);
 }
