@@ -14,15 +14,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use esker_env::{Clock, Disk, OsDisk, OsRandom, Random, SystemClock};
-use esker_index::command::{CommandBody, CreateBucket, NewData, NewObject, OpenBucket, PutObject, Target};
+use esker_index::command::{CommandBody, NewData, PutObject};
 use esker_index::outcome::Done;
 use esker_kv::{EngineKind, Options};
 use esker_metadata::{Components, Formation, MetadataHandle, MetadataNode, Peer, RaftPlane, Settings};
 use esker_rpc::metadata::{Metadata, Proposal};
+use esker_rpc::testing::sample;
 use esker_rpc::transport::{ClusterCell, ClusterSecret, Identity, Listener, Network, TcpConnect};
-use esker_types::{
-    BucketId, BucketName, ClusterId, ETag, GroupId, NodeId, ObjectKey, RequestId, WriteCondition,
-};
+use esker_types::{BucketId, ClusterId, GroupId, NodeId, RequestId};
 use esker_wal::{Wal, WalOptions};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -64,43 +63,17 @@ async fn propose(handle: &MetadataHandle, body: CommandBody) -> Result<Done, Fai
 }
 
 async fn put(handle: &MetadataHandle, bucket: BucketId, key: String) -> Result<(), Failure> {
-    let object = NewObject {
-        size: 100,
-        etag: ETag::of_body([1; 16]),
-        checksum: None,
-        headers: Vec::new(),
-        data: NewData::Inline(Bytes::from_static(&[7; 100])),
-    };
-    let target = Target { bucket, key: ObjectKey::parse(key)? };
-    let entropy = OsRandom.u64();
-    let body = PutObject {
-        target,
-        object,
-        condition: WriteCondition::NONE,
-        entropy,
-        attachments: Default::default(),
-        parts: Vec::new(),
-    }
-    .into();
-    propose(handle, body).await.map(drop)
+    let data = NewData::Inline(Bytes::from_static(&[7; 100]));
+    let put = PutObject { entropy: OsRandom.u64(), ..sample::put(sample::target(bucket, &key), 100, data) };
+    propose(handle, put.into()).await.map(drop)
 }
 
 async fn create_bucket(handle: &MetadataHandle) -> Result<BucketId, Failure> {
-    let (name, owner) = (BucketName::parse("load")?, "owner".to_owned());
-    let create = CreateBucket {
-        name: name.clone(),
-        owner: owner.clone(),
-        group: GROUP,
-        lock: None,
-        settings: vec![],
-        origin: None,
-    }
-    .into();
+    let create = sample::create_bucket("load").into();
     let Done::BucketCreating { bucket, .. } = propose(handle, create).await? else {
         return Err("the bucket was not created".into());
     };
-    propose(handle, OpenBucket { bucket, name, owner, lock: None, settings: vec![], origin: None }.into())
-        .await?;
+    propose(handle, sample::open_bucket(bucket, "load").into()).await?;
     Ok(bucket)
 }
 

@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use esker_env::{Clock, OsDisk, OsRandom, Random, SystemClock};
-use esker_index::command::{CommandBody, CreateBucket, NewData, NewObject, OpenBucket, PutObject, Target};
+use esker_index::command::{CommandBody, NewData, PutObject};
 use esker_index::outcome::Done;
 use esker_index::query::{Detail, GetVersion};
 use esker_kv::{EngineKind, Options};
 use esker_metadata::{Components, MetadataHandle, MetadataNode, Settings};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, Proposal};
-use esker_types::{BucketId, BucketName, ETag, GroupId, NodeId, ObjectKey, RequestId, WriteCondition};
+use esker_rpc::testing::sample;
+use esker_types::{BucketId, GroupId, NodeId, ObjectKey, RequestId};
 use esker_wal::{Wal, WalOptions};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -38,28 +39,13 @@ impl Load {
     }
 
     async fn put(&self, key: String) -> Result<Duration, Failure> {
-        let object = NewObject {
-            size: 100,
-            etag: ETag::of_body([1; 16]),
-            checksum: None,
-            headers: Vec::new(),
-            data: NewData::Inline(Bytes::from_static(&[7; 100])),
+        let data = NewData::Inline(Bytes::from_static(&[7; 100]));
+        let put = PutObject {
+            entropy: OsRandom.u64(),
+            ..sample::put(sample::target(self.bucket, &key), 100, data)
         };
-        let target = Target { bucket: self.bucket, key: ObjectKey::parse(key)? };
-        let entropy = OsRandom.u64();
         let started = self.clock.monotonic();
-        self.propose(
-            PutObject {
-                target,
-                object,
-                condition: WriteCondition::NONE,
-                entropy,
-                attachments: Default::default(),
-                parts: Vec::new(),
-            }
-            .into(),
-        )
-        .await?;
+        self.propose(put.into()).await?;
         Ok(self.clock.monotonic() - started)
     }
 
@@ -131,21 +117,11 @@ async fn main() -> Result<(), Failure> {
     let node = MetadataNode::start(components(dir.path())?, settings).await?;
     let mut load =
         Load { handle: node.handle().clone(), clock: Arc::new(SystemClock::new()), bucket: BucketId(0) };
-    let (name, owner) = (BucketName::parse("load")?, "owner".to_owned());
-    let create = CreateBucket {
-        name: name.clone(),
-        owner: owner.clone(),
-        group: GROUP,
-        lock: None,
-        settings: vec![],
-        origin: None,
-    }
-    .into();
+    let create = sample::create_bucket("load").into();
     let Done::BucketCreating { bucket, .. } = load.propose(create).await? else {
         return Err("the bucket was not created".into());
     };
-    load.propose(OpenBucket { bucket, name, owner, lock: None, settings: vec![], origin: None }.into())
-        .await?;
+    load.propose(sample::open_bucket(bucket, "load").into()).await?;
     load.bucket = bucket;
     for (clients, each) in [(1, 500), (64, 150), (256, 50)] {
         measure(&load, Kind::Put, clients, each).await?;

@@ -4,14 +4,14 @@
 use crate::support::commands::opening;
 use crate::support::engines::Host;
 use crate::support::feed::tag;
-use crate::support::requests;
+use crate::support::requests::{self, BUCKET, target};
 use crate::support::rows::Group;
 use crate::support::snapshots::take;
 use bytes::Bytes;
 use esker_index::command::{
     Command, CommandBody, DeleteObject, Discard, DropStripes, Expected, KeyRemovals, LeaseFeed, NewData,
-    NewObject, PutObject, PutVersioning, RaiseLevel, ReclaimStep, ReclaimSteps, ReleaseKept, RemoveVersions,
-    SetErasure, Target, TrimFeed, VersionRemoval,
+    PutObject, PutVersioning, RaiseLevel, ReclaimStep, ReclaimSteps, ReleaseKept, RemoveVersions, SetErasure,
+    TrimFeed, VersionRemoval,
 };
 use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Done, Marker, Outcome};
@@ -19,8 +19,7 @@ use esker_index::query::{KeyFilter, ListCurrent, ListVersions, TypedQuery};
 use esker_index::rows::{MemoryRows, Overlay, ReadRows, RowsError, Visit};
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_types::{
-    BucketId, Code, ETag, ErasureMode, FormatLevel, GroupId, ObjectKey, RequestId, Timestamp, VersionId,
-    VersioningState, WriteCondition,
+    Code, ErasureMode, FormatLevel, GroupId, RequestId, Timestamp, VersionId, VersioningState,
 };
 use std::cell::Cell;
 use std::sync::Arc;
@@ -30,8 +29,6 @@ struct Bucket {
     engine: Arc<MemoryEngine>,
     commands: u64,
 }
-
-const BUCKET: BucketId = BucketId(1);
 
 impl Bucket {
     fn new() -> Bucket {
@@ -51,40 +48,15 @@ impl Bucket {
     }
 
     fn put(&mut self, key: &str) -> VersionId {
-        let object = NewObject {
-            size: 0,
-            etag: ETag::of_body([1; 16]),
-            checksum: None,
-            headers: Vec::new(),
-            data: NewData::Empty,
-        };
-        let (target, condition) = (target(key), WriteCondition::NONE);
-        match self.run(
-            PutObject {
-                target,
-                object,
-                condition,
-                entropy: 5,
-                attachments: Default::default(),
-                parts: Vec::new(),
-            }
-            .into(),
-        ) {
+        let body = PutObject { entropy: 5, ..requests::put_sized(key, 0, NewData::Empty) }.into();
+        match self.run(body) {
             Ok(Done::Written(written)) => written.shown_id.unwrap_or(VersionId::Null),
             other => panic!("{other:?}"),
         }
     }
 
     fn delete(&mut self, key: &str, version: Option<VersionId>) {
-        let body = DeleteObject {
-            target: target(key),
-            version,
-            condition: None,
-            entropy: 5,
-            author: None,
-            governance: Default::default(),
-        }
-        .into();
+        let body = DeleteObject { entropy: 5, ..requests::delete(key, version) }.into();
         assert!(matches!(self.run(body), Ok(Done::Deleted { .. })));
     }
 
@@ -98,10 +70,6 @@ impl Bucket {
         let before = self.engine.steps();
         (self.host.answer(query), self.engine.steps() - before)
     }
-}
-
-fn target(key: &str) -> Target {
-    Target { bucket: BUCKET, key: ObjectKey::parse(key).expect("a key") }
 }
 
 fn versions_page(limit: usize) -> ListVersions {
@@ -246,23 +214,8 @@ fn the_bytes_of_small_objects_are_written_in_the_order_of_their_rows_even_at_one
         .for_each(|command| group.run(command.body).map(|_| ()).expect("the opening succeeds"));
     let mut newest = None;
     for request in (1..=20).rev() {
-        let object = NewObject {
-            size: 3,
-            etag: ETag::of_body([1; 16]),
-            checksum: None,
-            headers: Vec::new(),
-            data: NewData::Inline(bytes::Bytes::from_static(b"abc")),
-        };
-        let (target, condition) = (target(&request.to_string()), WriteCondition::NONE);
-        let body = PutObject {
-            target,
-            object,
-            condition,
-            entropy: 5,
-            attachments: Default::default(),
-            parts: Vec::new(),
-        }
-        .into();
+        let data = NewData::Inline(bytes::Bytes::from_static(b"abc"));
+        let body = PutObject { entropy: 5, ..requests::put_sized(&request.to_string(), 3, data) }.into();
         let request = RequestId(uuid::Uuid::from_u128(request << 32));
         let (deadline, proposed_at) = (group.now.plus_millis(30_000), group.now);
         group.apply(&Command { request, deadline, proposed_at, body }).expect("the object is stored");

@@ -1,7 +1,7 @@
 //! Further Raft groups: their entries in group 0, and the rows that let features work without group 0.
 
 use crate::support::golden::{answer_at, command, pinned, query, record_at};
-use crate::support::requests::{BUCKET, copy, put, version};
+use crate::support::requests::{BUCKET, copy, open_bucket, put, version};
 use crate::support::rows::Group;
 use crate::support::stripes::{cluster, put_coded, stripe_of};
 use esker_index::command::{
@@ -61,14 +61,7 @@ fn assign(directory: &mut Group, to: GroupChoice) -> Result<Option<GroupId>, Ref
 pub(crate) fn further() -> Group {
     let mut group = Group::new(FIRST);
     group.run(RaiseLevel { level: FormatLevel::Five }.into()).expect("the level rises");
-    let open = OpenBucket {
-        bucket: BUCKET,
-        name: name(),
-        owner: "root".into(),
-        lock: None,
-        settings: vec![],
-        origin: None,
-    };
+    let open = OpenBucket { name: name(), ..open_bucket() };
     group.run(open.into()).expect("it opens");
     group
 }

@@ -6,12 +6,12 @@ use crate::support::commands::command;
 use crate::support::engines::Host;
 use crate::support::golden::{self, pinned, record_at};
 use crate::support::model::Model;
+use crate::support::requests::{self, BUCKET, target};
 use crate::support::rows::Group;
 use bytes::{Buf as _, Bytes};
 use esker_index::command::{
-    Command, CommandBody, CompletePart, CompleteUpload, Condemn, CopyCondition, CopyObject, CreateUpload,
-    NewData, NewObject, OpenBucket, PutBucketSetting, PutObject, PutPart, PutVersioning, RaiseLevel,
-    StoredData, Target,
+    Command, CommandBody, CompletePart, CompleteUpload, Condemn, CopyCondition, CopyObject, NewData,
+    PutBucketSetting, PutPart, RaiseLevel,
 };
 use esker_index::outcome::{Done, OutcomeRecord, Refusal, SourceCondition};
 use esker_index::query::{Detail, GetVersion, ListUploadParts};
@@ -19,9 +19,8 @@ use esker_index::records::{
     BucketPhase, BucketRecord, BucketUsage, GroupRecord, PartPage, PartRecord, SettingKind, SettingRecord,
 };
 use esker_types::{
-    BucketId, BucketName, Checksum, ChecksumAlgorithm, DataId, ETag, ETagCondition, FormatLevel, GroupId,
-    ObjectChecksum, ObjectKey, RequestId, Sequence, Timestamp, UploadId, VersionId, VersioningState,
-    WriteCondition,
+    BucketName, Checksum, ChecksumAlgorithm, DataId, ETag, ETagCondition, FormatLevel, GroupId,
+    ObjectChecksum, RequestId, Sequence, Timestamp, VersionId, VersioningState, WriteCondition,
 };
 use expect_test::{ExpectFile, expect_file};
 use proptest::strategy::{Strategy as _, ValueTree as _};
@@ -120,40 +119,10 @@ fn gives_the_released_rows(log: &'static [u8], expected: &ExpectFile) {
     assert_eq!(host.level(), FormatLevel::NEWEST, "a level never falls");
 }
 
-const BUCKET: BucketId = BucketId(1);
-
-fn target(key: &str) -> Target {
-    Target { bucket: BUCKET, key: ObjectKey::parse(key).expect("a key") }
-}
-
 /// A group of this level whose bucket `BUCKET` has an object `a`, and whose versioning is suspended.
 fn group_at(level: FormatLevel) -> Group {
-    let mut group = Group::new(GroupId::DIRECTORY);
-    let name = BucketName::parse("bucket").expect("a name");
-    let object = NewObject {
-        size: 0,
-        etag: ETag::of_body([1; 16]),
-        checksum: None,
-        headers: vec![],
-        data: NewData::Empty,
-    };
-    for command in [
-        RaiseLevel { level }.into(),
-        OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![], origin: None }
-            .into(),
-        PutVersioning { bucket: BUCKET, state: VersioningState::Suspended, mfa_delete: None }.into(),
-        PutObject {
-            target: target("a"),
-            object,
-            condition: WriteCondition::NONE,
-            entropy: 0,
-            attachments: Default::default(),
-            parts: Vec::new(),
-        }
-        .into(),
-    ] {
-        group.run(command).expect("it is done");
-    }
+    let mut group = requests::group_at(level, VersioningState::Suspended);
+    group.run(requests::put_sized("a", 0, NewData::Empty).into()).expect("it is done");
     group
 }
 
@@ -220,35 +189,16 @@ fn checksum(algorithm: ChecksumAlgorithm) -> Checksum {
 }
 
 fn part(checksums: Vec<Checksum>, stored: u64) -> CommandBody {
-    PutPart {
-        target: target("b"),
-        upload: UploadId(Uuid::from_u128(1)),
-        number: 1,
-        size: 5,
-        etag: ETag::of_body([3; 16]),
-        checksums,
-        data: Some(StoredData::complete(DataId::new(stored, GroupId(0), stored))),
-        salt: None,
-    }
-    .into()
+    let part = requests::put_part("b", requests::data(stored));
+    PutPart { etag: ETag::of_body([3; 16]), checksums, ..part }.into()
 }
 
 #[test]
 fn a_part_has_several_checksums_from_level_2_on_and_the_object_keeps_that_of_its_algorithm() {
     let (crc32, crc64) = (checksum(ChecksumAlgorithm::Crc32), checksum(ChecksumAlgorithm::Crc64Nvme));
     let both = || vec![crc32.clone(), crc64.clone()];
-    let upload = UploadId(Uuid::from_u128(1));
-    let create = || {
-        CreateUpload {
-            target: target("b"),
-            upload,
-            headers: vec![],
-            checksum: None,
-            attachments: Default::default(),
-            condition_headers: None,
-        }
-        .into()
-    };
+    let upload = requests::UPLOAD;
+    let create = || requests::create_upload("b").into();
 
     let mut group = group_at(FormatLevel::One);
     group.run(create()).expect("it begins");
@@ -266,14 +216,9 @@ fn a_part_has_several_checksums_from_level_2_on_and_the_object_keeps_that_of_its
     assert_eq!(page.parts[0].checksums, both());
 
     let complete = CompleteUpload {
-        target: target("b"),
-        upload,
         parts: vec![CompletePart { number: 1, etag: ETag::of_body([3; 16]), checksum: Some(crc32) }],
-        etag: ETag::of_parts([4; 16], 1),
         checksum: Some(ObjectChecksum { value: crc64.clone(), composite_of: None }),
-        size: None,
-        condition: WriteCondition::NONE,
-        entropy: 0,
+        ..requests::complete("b")
     };
     group.run(complete.into()).expect("it completes");
     let query = GetVersion { bucket: BUCKET, key: target("b").key, version: None, detail: Detail::Manifest };

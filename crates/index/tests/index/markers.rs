@@ -2,10 +2,11 @@
 
 use crate::support::commands::opening;
 use crate::support::engines::Host;
+use crate::support::requests::{self, BUCKET, target};
 use esker_index::command::{
-    Command, CommandBody, Condemn, CreateBucket, CreateUpload, DeleteObject, Discard, NewData, NewObject,
-    PurgeBucket, PutBucketSetting, PutObject, PutPart, PutVersioning, RaiseLevel, Reclaim, RemoveBucket,
-    SealBucket, StoredData, Target,
+    Command, CommandBody, Condemn, CreateBucket, CreateUpload, DeleteObject, Discard, NewData, PurgeBucket,
+    PutBucketSetting, PutObject, PutPart, PutVersioning, RaiseLevel, Reclaim, RemoveBucket, SealBucket,
+    StoredData,
 };
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
 use esker_index::query::{
@@ -15,7 +16,7 @@ use esker_index::query::{
 use esker_index::records::UploadRecord;
 use esker_types::{
     BucketId, BucketName, DataId, ETag, FormatLevel, GroupId, ObjectKey, RequestId, Timestamp, UploadId,
-    VersionId, VersioningState, WriteCondition,
+    VersionId, VersioningState,
 };
 use std::sync::Arc;
 
@@ -23,8 +24,6 @@ struct Bucket {
     host: Host,
     commands: u128,
 }
-
-const BUCKET: BucketId = BucketId(1);
 
 impl Bucket {
     fn new(state: Option<VersioningState>) -> Bucket {
@@ -57,22 +56,7 @@ impl Bucket {
     }
 
     fn put(&mut self, key: &str) -> VersionId {
-        let object = NewObject {
-            size: 0,
-            etag: ETag::of_body([1; 16]),
-            checksum: None,
-            headers: Vec::new(),
-            data: NewData::Empty,
-        };
-        let body = PutObject {
-            target: target(key),
-            object,
-            condition: WriteCondition::NONE,
-            entropy: 5,
-            attachments: Default::default(),
-            parts: Vec::new(),
-        }
-        .into();
+        let body = PutObject { entropy: 5, ..requests::put_sized(key, 0, NewData::Empty) }.into();
         match self.run(body) {
             Ok(Done::Written(written)) => written.shown_id.unwrap_or(VersionId::Null),
             other => panic!("{other:?}"),
@@ -80,15 +64,7 @@ impl Bucket {
     }
 
     fn delete(&mut self, key: &str, version: VersionId) {
-        let body = DeleteObject {
-            target: target(key),
-            version: Some(version),
-            condition: None,
-            entropy: 5,
-            author: None,
-            governance: Default::default(),
-        }
-        .into();
+        let body = DeleteObject { entropy: 5, ..requests::delete(key, Some(version)) }.into();
         assert!(matches!(self.run(body), Ok(Done::Deleted { .. })));
     }
 
@@ -104,10 +80,6 @@ impl Bucket {
             .map(|entry| entry.record.id.clone())
             .collect()
     }
-}
-
-fn target(key: &str) -> Target {
-    Target { bucket: BUCKET, key: ObjectKey::parse(key).expect("a key") }
 }
 
 #[test]
@@ -183,20 +155,8 @@ fn a_sealed_bucket_is_gone_and_is_cleaned_up_in_steps() {
     let name = BucketName::parse("bucket-1").expect("a name");
     let upload = |n: u128| UploadId(uuid::Uuid::from_u128(n));
     for n in 0..3 {
-        let (target, headers) = (target("key"), Vec::new());
-        bucket
-            .run(
-                CreateUpload {
-                    target,
-                    upload: upload(n),
-                    headers,
-                    checksum: None,
-                    attachments: Default::default(),
-                    condition_headers: None,
-                }
-                .into(),
-            )
-            .expect("an upload begins");
+        let create = CreateUpload { upload: upload(n), ..requests::create_upload("key") };
+        bucket.run(create.into()).expect("an upload begins");
     }
     bucket.run(RaiseLevel { level: FormatLevel::NEWEST }.into()).expect("it is raised");
     let setting =
@@ -232,27 +192,12 @@ fn a_sealed_bucket_is_gone_and_is_cleaned_up_in_steps() {
 fn a_command_whose_deadline_is_out_of_bounds_changes_nothing_and_its_data_can_be_condemned() {
     let mut bucket = Bucket::new(None);
     let data = DataId::new(1, GroupId(0), 1);
-    let object = NewObject {
-        size: 9,
-        etag: ETag::of_body([1; 16]),
-        checksum: None,
-        headers: Vec::new(),
-        data: NewData::Stored(StoredData::complete(data)),
-    };
-    let (target, condition) = (target("key"), WriteCondition::NONE);
+    let put = requests::put_sized("key", 9, NewData::Stored(StoredData::complete(data)));
     let mut command = Command {
         request: RequestId(uuid::Uuid::from_u128(99)),
         deadline: Timestamp::from_millis(1_001 + Command::LIFETIME_MILLIS_MAX),
         proposed_at: Timestamp::from_millis(1_000),
-        body: PutObject {
-            target,
-            object,
-            condition,
-            entropy: 1,
-            attachments: Default::default(),
-            parts: Vec::new(),
-        }
-        .into(),
+        body: PutObject { entropy: 1, ..put }.into(),
     };
     assert_eq!(bucket.host.apply(&command), Err(Refusal::DeadlineTooLate));
     bucket.host.check().expect("all invariants hold");
@@ -284,20 +229,8 @@ fn uploads_are_listed_by_key_then_by_id_and_parts_by_number() {
     let mut bucket = Bucket::new(None);
     let upload = |n: u128| UploadId(uuid::Uuid::from_u128(n));
     for (key, n) in [("b", 1), ("a", 3), ("a", 2)] {
-        let (target, headers) = (target(key), Vec::new());
-        bucket
-            .run(
-                CreateUpload {
-                    target,
-                    upload: upload(n),
-                    headers,
-                    checksum: None,
-                    attachments: Default::default(),
-                    condition_headers: None,
-                }
-                .into(),
-            )
-            .expect("an upload begins");
+        let create = CreateUpload { upload: upload(n), ..requests::create_upload(key) };
+        bucket.run(create.into()).expect("an upload begins");
     }
     let list = |after, limit| {
         let filter = KeyFilter::default();

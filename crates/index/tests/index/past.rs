@@ -3,10 +3,11 @@
 
 mod jobs;
 
+use crate::support::requests::{self, BUCKET};
 use crate::support::rows::Group;
 use esker_index::command::{
-    CommandBody, DeleteObject, Expected, Guard, KeyRemovals, NewData, NewObject, OpenBucket, PutObject,
-    PutVersioning, RaiseLevel, RemoveVersions, Target, UndoKeys, UndoneKey, VersionRemoval,
+    CommandBody, DeleteObject, Expected, Guard, KeyRemovals, NewData, PutObject, PutVersioning, RaiseLevel,
+    RemoveVersions, Target, UndoKeys, UndoneKey, VersionRemoval,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
@@ -14,13 +15,11 @@ use esker_index::query::{
     PastEntry, PastError, PastPage, ResolveMoment, TypedQuery,
 };
 use esker_types::{
-    BucketId, BucketName, ETag, FormatLevel, GroupId, Moment, ObjectKey, Sequence, Timestamp, VersionId,
-    VersioningState, WriteCondition,
+    ETag, FormatLevel, GroupId, Moment, ObjectKey, Sequence, Timestamp, VersionId, VersioningState,
 };
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-const BUCKET: BucketId = BucketId(1);
 const KEYS: [&str; 5] = ["a", "b/1", "b/2", "b/c/3", "d"];
 const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
@@ -91,21 +90,8 @@ impl Bucket {
             written: 0,
             is_disk_full: false,
         };
-        let name = BucketName::parse("bucket").expect("a name");
         bucket.run(RaiseLevel { level }.into()).expect("it is raised");
-        bucket
-            .run(
-                OpenBucket {
-                    bucket: BUCKET,
-                    name,
-                    owner: "root".into(),
-                    lock: None,
-                    settings: vec![],
-                    origin: None,
-                }
-                .into(),
-            )
-            .expect("it opens");
+        bucket.run(requests::open_bucket().into()).expect("it opens");
         if versioning != VersioningState::Unversioned {
             bucket
                 .run(PutVersioning { bucket: BUCKET, state: versioning, mfa_delete: None }.into())
@@ -139,22 +125,8 @@ impl Bucket {
         self.written += 1;
         let mut md5 = [0; 16];
         md5[..8].copy_from_slice(&self.written.to_be_bytes());
-        let object = NewObject {
-            size: 0,
-            etag: ETag::of_body(md5),
-            checksum: None,
-            headers: vec![],
-            data: NewData::Empty,
-        };
-        let (condition, entropy) = (WriteCondition::NONE, 1);
-        let put = PutObject {
-            target: target(key),
-            object,
-            condition,
-            entropy,
-            attachments: Default::default(),
-            parts: Vec::new(),
-        };
+        let mut put = PutObject { entropy: 1, ..requests::put_sized(KEYS[key], 0, NewData::Empty) };
+        put.object.etag = ETag::of_body(md5);
         match self.run(put.into()) {
             Ok(Done::Written(written)) => written.shown_id.unwrap_or(VersionId::Null),
             other => panic!("{other:?}"),
@@ -162,14 +134,7 @@ impl Bucket {
     }
 
     fn delete(&mut self, key: usize, version: Option<VersionId>) {
-        let delete = DeleteObject {
-            target: target(key),
-            version,
-            condition: None,
-            entropy: 1,
-            author: None,
-            governance: Default::default(),
-        };
+        let delete = DeleteObject { entropy: 1, ..requests::delete(KEYS[key], version) };
         self.run(delete.into()).expect("it is deleted");
     }
 

@@ -2,10 +2,10 @@
 
 use crate::support::engines::Host;
 use crate::support::golden::{answer_at, command, pinned, query, record_at};
+use crate::support::requests::{self, BUCKET};
 use bytes::Bytes;
 use esker_index::command::{
-    Command, CommandBody, NewData, NewObject, OpenBucket, PutObject, PutVersioning, RaiseLevel, Target,
-    UndoKeys, UndoneKey,
+    Command, CommandBody, NewData, PutObject, PutVersioning, RaiseLevel, UndoKeys, UndoneKey,
 };
 use esker_index::outcome::{Done, OutcomeRecord};
 use esker_index::query::{
@@ -18,14 +18,12 @@ use esker_index::records::{
 };
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_types::{
-    BucketId, BucketName, ETag, FormatLevel, Moment, ObjectKey, RequestId, Sequence, Timestamp, VersionId,
-    VersioningState, WriteCondition,
+    ETag, FormatLevel, Moment, ObjectKey, RequestId, Sequence, Timestamp, VersionId, VersioningState,
 };
 use expect_test::expect_file;
 use std::sync::Arc;
 use uuid::Uuid;
 
-const BUCKET: BucketId = BucketId(1);
 const LEVEL: FormatLevel = FormatLevel::Three;
 
 fn key(text: &str) -> ObjectKey {
@@ -132,19 +130,8 @@ impl Store {
     fn new() -> Store {
         let engine = Arc::new(MemoryEngine::new(Tombstones::Kept));
         let mut store = Store { host: Host::new(engine.clone()), engine, commands: 0 };
-        let name = BucketName::parse("bucket").expect("a name");
         store.run(RaiseLevel { level: LEVEL }.into());
-        store.run(
-            OpenBucket {
-                bucket: BUCKET,
-                name,
-                owner: "root".into(),
-                lock: None,
-                settings: vec![],
-                origin: None,
-            }
-            .into(),
-        );
+        store.run(requests::open_bucket().into());
         store.run(PutVersioning { bucket: BUCKET, state: VersioningState::Enabled, mfa_delete: None }.into());
         store
     }
@@ -158,17 +145,7 @@ impl Store {
     }
 
     fn put(&mut self, name: &str) {
-        let etag = ETag::of_body([1; 16]);
-        let object = NewObject { size: 0, etag, checksum: None, headers: vec![], data: NewData::Empty };
-        let (target, condition) = (Target { bucket: BUCKET, key: key(name) }, WriteCondition::NONE);
-        let put = PutObject {
-            target,
-            object,
-            condition,
-            entropy: 5,
-            attachments: Default::default(),
-            parts: Vec::new(),
-        };
+        let put = PutObject { entropy: 5, ..requests::put_sized(name, 0, NewData::Empty) };
         self.run(put.into());
     }
 

@@ -1,19 +1,18 @@
 //! Repair rows and the group's counters.
 
 use crate::support::commands::opening;
+use crate::support::requests::{self, target};
 use crate::support::rows::Group;
 use esker_index::command::{
-    Command, CommandBody, CompletePart, CompleteUpload, CopyCondition, CopyObject, CreateUpload,
-    DeleteObject, Discard, ForgetRepairs, NewData, NewObject, PutObject, PutPart, Reclaim, Repaired,
-    StoredData, Target,
+    Command, CommandBody, CompletePart, CompleteUpload, CopyCondition, CopyObject, Discard, ForgetRepairs,
+    NewData, PutObject, PutPart, Reclaim, Repaired, StoredData,
 };
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
 use esker_index::query::{GroupSummary, ListGarbage};
 use esker_index::records::{GroupRecord, Record};
 use esker_index::rows::{ReadRows, Rows};
 use esker_types::{
-    BucketId, DataId, ETag, ETagCondition, FormatLevel, GroupId, NodeId, ObjectKey, RequestId, Timestamp,
-    UploadId, WriteCondition,
+    DataId, ETag, ETagCondition, FormatLevel, GroupId, NodeId, RequestId, Timestamp, WriteCondition,
 };
 use uuid::Uuid;
 
@@ -36,27 +35,8 @@ fn late(n: u64, nodes: &[u64]) -> StoredData {
     StoredData { late: nodes.iter().copied().map(NodeId).collect(), ..StoredData::complete(data(n)) }
 }
 
-fn target(key: &str) -> Target {
-    Target { bucket: BucketId(1), key: ObjectKey::parse(key).expect("a key") }
-}
-
 fn put_if(key: &str, stored: StoredData, condition: WriteCondition) -> CommandBody {
-    let object = NewObject {
-        size: SIZE,
-        etag: ETag::of_body([1; 16]),
-        checksum: None,
-        headers: vec![],
-        data: NewData::Stored(stored),
-    };
-    PutObject {
-        target: target(key),
-        object,
-        condition,
-        entropy: 0,
-        attachments: Default::default(),
-        parts: Vec::new(),
-    }
-    .into()
+    PutObject { condition, ..requests::put_sized(key, SIZE, NewData::Stored(stored)) }.into()
 }
 
 fn put(key: &str, stored: StoredData) -> CommandBody {
@@ -64,25 +44,13 @@ fn put(key: &str, stored: StoredData) -> CommandBody {
 }
 
 fn delete(key: &str) -> CommandBody {
-    DeleteObject {
-        target: target(key),
-        version: None,
-        condition: None,
-        entropy: 0,
-        author: None,
-        governance: Default::default(),
-    }
-    .into()
-}
-
-fn upload() -> UploadId {
-    UploadId(Uuid::from_u128(1))
+    requests::delete(key, None).into()
 }
 
 fn part(number: u16, stored: StoredData) -> CommandBody {
     PutPart {
         target: target("a"),
-        upload: upload(),
+        upload: requests::UPLOAD,
         number,
         size: SIZE,
         etag: ETag::of_body([1; 16]),
@@ -181,15 +149,7 @@ fn as_many_nodes_as_there_can_be_are_noted_by_one_command() {
 #[test]
 fn completing_copying_and_deleting_keep_what_is_to_be_repaired() {
     let mut group = opened();
-    let create = CreateUpload {
-        target: target("a"),
-        upload: upload(),
-        headers: vec![],
-        checksum: None,
-        attachments: Default::default(),
-        condition_headers: None,
-    }
-    .into();
+    let create = requests::create_upload("a").into();
     assert_eq!(group.run(create), DONE);
     for number in 1..=2 {
         group.run(part(number, late(number.into(), &[7]))).expect("it is put");
@@ -197,14 +157,9 @@ fn completing_copying_and_deleting_keep_what_is_to_be_repaired() {
     // A part that replaces another leaves both to be repaired: the first one's data is not deleted yet.
     group.run(part(1, late(3, &[8]))).expect("it is put");
     let complete = CompleteUpload {
-        target: target("a"),
-        upload: upload(),
         parts: vec![CompletePart { number: 2, etag: ETag::of_body([1; 16]), checksum: None }],
         etag: ETag::of_parts([2; 16], 1),
-        checksum: None,
-        size: None,
-        condition: WriteCondition::NONE,
-        entropy: 0,
+        ..requests::complete("a")
     }
     .into();
     group.run(complete).expect("it is completed");
@@ -295,15 +250,7 @@ fn garbage_is_counted_until_it_is_reclaimed() {
 #[test]
 fn a_half_reclaimed_entry_counts_what_is_left_of_it() {
     let mut group = opened();
-    let create = CreateUpload {
-        target: target("a"),
-        upload: upload(),
-        headers: vec![],
-        checksum: None,
-        attachments: Default::default(),
-        condition_headers: None,
-    }
-    .into();
+    let create = requests::create_upload("a").into();
     assert_eq!(group.run(create), DONE);
     let parts = CommandBody::DATA_IDS_MAX as u64 + 100;
     for n in 1..=parts {
@@ -311,14 +258,9 @@ fn a_half_reclaimed_entry_counts_what_is_left_of_it() {
     }
     let name = |number| CompletePart { number, etag: ETag::of_body([1; 16]), checksum: None };
     let complete = CompleteUpload {
-        target: target("a"),
-        upload: upload(),
         parts: (1..=u16::try_from(parts).expect("it fits")).map(name).collect(),
         etag: ETag::of_parts([2; 16], 1),
-        checksum: None,
-        size: None,
-        condition: WriteCondition::NONE,
-        entropy: 0,
+        ..requests::complete("a")
     }
     .into();
     group.run(complete).expect("it is completed");

@@ -4,29 +4,21 @@ use std::path::Path;
 use std::sync::Arc;
 
 use esker_env::{SimDisk, SystemClock};
-use esker_index::command::{CommandBody, DeleteObject, Target};
+use esker_index::command::{CommandBody, DeleteObject};
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_rpc::metadata::MetadataError;
+use esker_rpc::testing::sample;
 use esker_types::BucketId;
 
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
-use crate::tests::support::{Client, GROUP, PATIENCE, alone, key, open_wal, put};
+use crate::tests::support::{Client, GROUP, PATIENCE, alone, open_wal, put};
 use crate::{Components, MetadataNode, Role, Settings};
 
 const RESERVE_BYTES: u64 = 16 << 20;
 
 fn delete(bucket: BucketId) -> CommandBody {
-    let target = Target { bucket, key: key("absent") };
-    DeleteObject {
-        target,
-        version: None,
-        condition: None,
-        entropy: 1,
-        author: None,
-        governance: Default::default(),
-    }
-    .into()
+    DeleteObject { entropy: 1, ..sample::delete(sample::target(bucket, "absent")) }.into()
 }
 
 /// Proposes until the command is refused for want of space, or, if `full` is false, until it is accepted. The node

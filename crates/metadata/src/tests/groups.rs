@@ -1,11 +1,12 @@
 //! Further groups: founded, moved and deleted as group 0 lists them.
 
 use esker_index::clock::agree;
-use esker_index::command::{ChangeGroup, CommandBody, GroupChange, OpenBucket, RaiseLevel};
+use esker_index::command::{ChangeGroup, CommandBody, GroupChange, RaiseLevel};
 use esker_index::query::{GetBucket, GetGroupClock, GetGroups};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata as _, Proposal};
-use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
+use esker_rpc::testing::sample;
+use esker_types::{BucketId, FormatLevel, GroupId};
 use metrics_exporter_prometheus::PrometheusBuilder;
 
 use crate::Remedy;
@@ -53,16 +54,7 @@ async fn with_group(voters: &[usize], adjust: fn(&mut Settings)) -> Cluster {
         cluster.register(at).await;
     }
     plan(&cluster, 0, voters).await;
-    let name = BucketName::parse("alpha").unwrap();
-    let open = OpenBucket {
-        bucket: BUCKET,
-        name,
-        owner: "owner".into(),
-        lock: None,
-        settings: vec![],
-        origin: None,
-    };
-    write(&cluster, 0, open.into()).await;
+    write(&cluster, 0, sample::open_bucket(BUCKET, "alpha").into()).await;
     write(&cluster, 0, put(BUCKET, "first")).await;
     cluster
 }

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use esker_env::{Random, SimDisk};
 use esker_index::command::{RegisterNode, SetNodeState};
-use esker_types::{NodeId, NodeInfo, NodeRoles, NodeState};
+use esker_rpc::testing::sample;
+use esker_types::{NodeId, NodeState};
 use futures::future::join_all;
 
 use crate::tests::cuts::Cuts;
@@ -123,13 +124,7 @@ impl Cluster {
     }
 
     pub(super) async fn register(&self, at: usize) {
-        let info = NodeInfo {
-            address: self.addresses[at].to_string(),
-            roles: NodeRoles::ALL,
-            zone: String::new(),
-            host: format!("host-{at}"),
-            weight: 1,
-        };
+        let info = sample::node_info(&self.addresses[at].to_string(), &format!("host-{at}"));
         let through = self.client(self.running().into_iter().find(|other| *other != at).unwrap_or(at));
         through.done(RegisterNode { node: node_id(at), info }.into()).await;
     }

@@ -6,20 +6,21 @@ use esker_env::{
     Clock, Disk, DiskOperation, Fault, FaultDuration, Random, SeededRandom, SimDisk, SystemClock,
 };
 use esker_index::command::{
-    CommandBody, DeleteObject, PutBucketSetting, PutVersioning, RaiseLevel, SealBucket, Target,
+    CommandBody, DeleteObject, PutBucketSetting, PutVersioning, RaiseLevel, SealBucket,
 };
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetHistory, SettingKind};
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, MetadataError, Proposal};
+use esker_rpc::testing::sample;
 use esker_types::{FormatLevel, GroupId, NodeId, VersioningState};
 use esker_wal::{Wal, WalOptions};
 use std::path::Path;
 use std::time::Duration;
 
 use crate::tests::support::{
-    CLUSTER, Client, GROUP, PATIENCE, alone, deadline_in, expired, key, on_disk, open_wal, proposal, put,
+    CLUSTER, Client, GROUP, PATIENCE, alone, deadline_in, expired, on_disk, open_wal, proposal, put,
     put_bytes, request,
 };
 use crate::{Components, Formation, MetadataNode, Runtime, Settings, StartError};
@@ -201,16 +202,8 @@ async fn a_nearly_full_disk_refuses_what_adds_data_and_lets_deletes_through() {
         client.put(bucket, &"x".repeat(1000)).await;
     }
     assert_eq!(client.propose(put(bucket, "more")).await, Err(MetadataError::Full));
-    let target = Target { bucket, key: key("first") };
-    let delete = DeleteObject {
-        target,
-        version,
-        condition: None,
-        entropy: 1,
-        author: None,
-        governance: Default::default(),
-    }
-    .into();
+    let target = sample::target(bucket, "first");
+    let delete = DeleteObject { version, entropy: 1, ..sample::delete(target) }.into();
     assert!(client.propose(delete).await.unwrap().is_ok());
     assert!(!client.exists(bucket, "first").await);
     // undo 3

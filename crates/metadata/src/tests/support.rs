@@ -7,18 +7,15 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use esker_env::{Clock, Disk, OsDisk, OsRandom, Random, SystemClock};
-use esker_index::command::{
-    ActivateBucket, Command, CommandBody, CreateBucket, NewData, NewObject, OpenBucket, PutObject, Target,
-};
+use esker_index::command::{ActivateBucket, Command, CommandBody, NewData, PutObject};
 use esker_index::outcome::{Done, Outcome, Written};
 use esker_index::query::{Detail, GetBucket, GetVersion};
 use esker_kv::{Engine, EngineKind, Options};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, MetadataError, Proposal};
+use esker_rpc::testing::sample;
 use esker_rpc::transport::{ClusterCell, ClusterSecret, Connect, Identity, Listener, Network};
-use esker_types::{
-    BucketId, BucketName, ClusterId, ETag, GroupId, NodeId, ObjectKey, RequestId, Timestamp, WriteCondition,
-};
+use esker_types::{BucketId, BucketName, ClusterId, GroupId, NodeId, ObjectKey, RequestId, Timestamp};
 use esker_wal::{Wal, WalOptions};
 use tokio::runtime::Handle;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -173,21 +170,8 @@ pub(super) fn put(bucket: BucketId, name: &str) -> CommandBody {
 
 pub(super) fn put_bytes(bucket: BucketId, name: &str, content: Vec<u8>) -> CommandBody {
     let content = bytes::Bytes::from(content);
-    PutObject {
-        target: Target { bucket, key: key(name) },
-        object: NewObject {
-            size: content.len() as u64,
-            etag: ETag::of_body([3; 16]),
-            checksum: None,
-            headers: Vec::new(),
-            data: NewData::Inline(content),
-        },
-        condition: WriteCondition::NONE,
-        entropy: OsRandom.u64(),
-        attachments: Default::default(),
-        parts: Vec::new(),
-    }
-    .into()
+    let put = sample::put(sample::target(bucket, name), content.len() as u64, NewData::Inline(content));
+    PutObject { entropy: OsRandom.u64(), ..put }.into()
 }
 
 /// A client of one node.
@@ -209,23 +193,10 @@ impl Client {
 
     /// Creates a bucket and makes it visible.
     pub(super) async fn create_bucket(&self, name: &str) -> BucketId {
-        let name = BucketName::parse(name).unwrap();
-        let owner = "owner".to_owned();
-        let create = CreateBucket {
-            name: name.clone(),
-            owner: owner.clone(),
-            group: GROUP,
-            lock: None,
-            settings: vec![],
-            origin: None,
-        }
-        .into();
+        let create = sample::create_bucket(name).into();
         let Done::BucketCreating { bucket, .. } = self.done(create).await else { panic!("not a bucket") };
-        self.done(
-            OpenBucket { bucket, name: name.clone(), owner, lock: None, settings: vec![], origin: None }
-                .into(),
-        )
-        .await;
+        self.done(sample::open_bucket(bucket, name).into()).await;
+        let name = BucketName::parse(name).unwrap();
         self.done(ActivateBucket { name, bucket }.into()).await;
         bucket
     }

@@ -1,9 +1,9 @@
 //! The transport over real sockets: who gets through, and that the server goes on after those who do not.
 
 use crate::grpc::{RemoteControl, with_control};
-use crate::testing::{ScriptedControl, TestNode, identity, network};
+use crate::testing::{ScriptedControl, TestNode, identity, network, sample};
 use crate::transport::{ClusterSecret, Guard, Identity, Listener, Plane, Purpose, Routes, serve};
-use crate::{Control as _, ControlError, Hello, JoinStage, Levels};
+use crate::{Control as _, ControlError, Hello};
 use esker_types::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,15 +15,7 @@ use tonic::Code;
 const SERVER: NodeId = NodeId(2);
 
 fn hello() -> Hello {
-    let address = "a:1".to_owned();
-    Hello {
-        node: SERVER,
-        cluster: None,
-        stage: JoinStage::Member,
-        address,
-        peers: Vec::new(),
-        levels: Levels::FIRST,
-    }
+    sample::hello(SERVER, "a:1")
 }
 
 async fn server(identity: Identity) -> TestNode {

@@ -1,9 +1,9 @@
 //! Nodes that speak TLS, and how they get on with those of the first release, which don't.
 
 use crate::grpc::{RemoteControl, with_control};
-use crate::testing::{ScriptedControl, TestNode, identity};
+use crate::testing::{ScriptedControl, TestNode, identity, sample};
 use crate::transport::{ClusterSecret, Connect, Identity, Network, NodeTls, Routes, TcpConnect, TlsConnect};
-use crate::{Control as _, ControlError, Hello, JoinStage, Levels};
+use crate::{Control as _, ControlError, Hello};
 use esker_types::NodeId;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -11,14 +11,7 @@ use tokio::runtime::Handle;
 const SERVER: NodeId = NodeId(2);
 
 fn hello() -> Hello {
-    Hello {
-        node: SERVER,
-        cluster: None,
-        stage: JoinStage::Member,
-        address: "a:1".to_owned(),
-        peers: Vec::new(),
-        levels: Levels::FIRST,
-    }
+    sample::hello(SERVER, "a:1")
 }
 
 fn tls() -> NodeTls {

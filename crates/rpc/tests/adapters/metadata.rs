@@ -1,11 +1,11 @@
 //! The metadata layer, in memory and over the network: the same answers, through nodes that fail in every way.
 
 use esker_env::{Clock, ManualClock, SystemClock};
-use esker_index::command::{CreateBucket, RaiseLevel};
+use esker_index::command::RaiseLevel;
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{GetDirectoryEntry, GetGroupSummary};
 use esker_rpc::grpc::{RemoteMetadata, with_metadata};
-use esker_rpc::testing::{Call, Fault, FaultyMetadata, MemoryMetadata, TestNode, identity, network};
+use esker_rpc::testing::{Call, Fault, FaultyMetadata, MemoryMetadata, TestNode, identity, network, sample};
 use esker_rpc::transport::{Identity, Routes};
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_types::{BucketName, FormatLevel, GroupId, NodeId, RequestId, Timestamp};
@@ -17,19 +17,10 @@ const GROUP: GroupId = GroupId::DIRECTORY;
 
 /// A proposal to take a bucket's name: of effect once.
 fn create(clock: &dyn Clock, request: u128, millis: u64) -> Proposal {
-    let name = BucketName::parse("bucket").unwrap();
     Proposal {
         request: RequestId(Uuid::from_u128(request)),
         deadline: clock.now().plus_millis(millis),
-        body: CreateBucket {
-            name,
-            owner: "owner".to_owned(),
-            group: GROUP,
-            lock: None,
-            settings: vec![],
-            origin: None,
-        }
-        .into(),
+        body: sample::create_bucket("bucket").into(),
     }
 }
 

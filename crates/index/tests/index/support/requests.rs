@@ -19,25 +19,17 @@ pub(crate) const UPLOAD: UploadId = UploadId(Uuid::from_u128(1));
 /// A group of this level with an empty bucket.
 pub(crate) fn group_at(level: FormatLevel, versioning: VersioningState) -> Group {
     let mut group = Group::new(GroupId::DIRECTORY);
-    let name = BucketName::parse("bucket").expect("a name");
     group.run(RaiseLevel { level }.into()).expect("the level rises");
-    group
-        .run(
-            OpenBucket {
-                bucket: BUCKET,
-                name,
-                owner: "root".into(),
-                lock: None,
-                settings: vec![],
-                origin: None,
-            }
-            .into(),
-        )
-        .expect("it opens");
+    group.run(open_bucket().into()).expect("it opens");
     if versioning != VersioningState::Unversioned {
         set_versioning(&mut group, versioning);
     }
     group
+}
+
+pub(crate) fn open_bucket() -> OpenBucket {
+    let name = BucketName::parse("bucket").expect("a name");
+    OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![], origin: None }
 }
 
 pub(crate) fn set_versioning(group: &mut Group, state: VersioningState) {
@@ -53,7 +45,11 @@ pub(crate) fn data(number: u64) -> DataId {
 }
 
 pub(crate) fn put(key: &str, data: NewData) -> PutObject {
-    let object = NewObject { size: 5, etag: ETag::of_body([1; 16]), checksum: None, headers: vec![], data };
+    put_sized(key, 5, data)
+}
+
+pub(crate) fn put_sized(key: &str, size: u64, data: NewData) -> PutObject {
+    let object = NewObject { size, etag: ETag::of_body([1; 16]), checksum: None, headers: vec![], data };
     PutObject {
         target: target(key),
         object,
