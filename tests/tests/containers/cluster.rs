@@ -1,7 +1,7 @@
 //! The cluster behind its load balancer, and what becomes of it when nodes die or are cut off.
 
 use e2e::bucket::{self, Bucket, State};
-use e2e::compose::{Env, PATIENCE, Project, Traffic, docker_ok};
+use e2e::compose::{Env, PATIENCE, Project, Published, Traffic, docker_ok};
 use e2e::load::{self, Kind, Load, longest_gap};
 use e2e::program::python;
 use e2e::report::note;
@@ -31,6 +31,18 @@ pub(crate) fn cluster() -> Project {
         made.as_secs_f64()
     ));
     project
+}
+
+/// Starts a service again with empty data volumes. It keeps its state volume.
+pub(crate) fn lose_data(project: &Project, service: &str) {
+    let inspected = project.container(service).inspect();
+    project.compose_ok(&["rm", "--stop", "--force", service]);
+    for mount in inspected["Mounts"].as_array().expect("a list") {
+        if mount["Destination"] != "/state" {
+            docker_ok(&["volume", "rm", mount["Name"].as_str().expect("a volume")]);
+        }
+    }
+    project.up();
 }
 
 /// Awaits that the load balancer has found a node.
@@ -75,6 +87,15 @@ async fn versions_are_walked_through_the_load_balancer_and_outlive_the_container
     assert_eq!(kept.rows().await, rows);
     assert!(kept.get("large").await.as_deref() == Some(&large[..]));
     assert_eq!(kept.get("small").await, None, "it was deleted");
+
+    let id = project.status("node1").expect("a status").cluster();
+    lose_data(&project, "node1");
+    project.container("node1").await_healthy(PATIENCE);
+    assert_eq!(project.status("node1").expect("a status").cluster(), id, "the first node rejoins");
+    let first = Published::at(project.s3_of("node1").ip());
+    let kept = Bucket { client: sdk::client(&first), ..kept };
+    assert_eq!(kept.rows().await, rows);
+    assert!(kept.get("large").await.as_deref() == Some(&large[..]));
 }
 
 #[test]

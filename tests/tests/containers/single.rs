@@ -1,5 +1,6 @@
 //! One node in a container.
 
+use super::cluster::lose_data;
 use e2e::bucket::{Bucket, State};
 use e2e::compose::{Env, PATIENCE, Project};
 use e2e::program::python;
@@ -28,6 +29,12 @@ async fn a_single_node_keeps_everything_when_its_container_is_made_anew() {
     let (archives, others) = (folder.path().join("archives"), folder.path().join("others"));
     project.backup("save", &archives).success();
     project.container("esker").await_healthy(PATIENCE);
+
+    lose_data(&project, "esker");
+    project.container("esker").await_line("/state/store says that this server has a store", PATIENCE);
+    let logs = project.container("esker").logs();
+    assert!(!logs.contains("New store"), "{logs}");
+
     project.compose_ok(&["down", "--volumes"]);
     assert!(project.backup("save", &others).failure().contains("no nodes"), "there is nothing to save");
     assert!(
