@@ -126,6 +126,29 @@ fn what_cannot_be_reversed_asks_on_a_terminal() {
 }
 
 #[test]
+fn finishing_an_import_asks_on_a_terminal_unless_no_prompt_is_given() {
+    let (source, target) = (Server::start(), Server::start());
+    let from =
+        format!("{} --source-access-key {ACCESS_KEY} --source-secret-key {SECRET_KEY}", source.endpoint());
+    for (bucket, flag, answer, asks, write_status) in [
+        ("declined", "", "n", true, 409),
+        // Here --yes only agrees to remove versions.
+        ("flagged", "--yes", "n", true, 409),
+        ("agreed", "", "y", true, 200),
+        ("unasked", "--no-prompt", "n", false, 200),
+    ] {
+        esker_aws(&source, &["bucket", "add", bucket]).success();
+        let copied = on_terminal(&target, &format!("import copy {from} {bucket}"), "n");
+        assert!(copied.contains(&format!("{bucket}: copied")), "{copied}");
+        let shown = on_terminal(&target, &format!("import finish {from} {bucket} {flag}"), answer);
+        for part in ["never follow the source again", "[y/N]"] {
+            assert_eq!(shown.contains(part), asks, "{shown}");
+        }
+        send(&target, Request::new("PUT", &path_of(bucket, "key"))).expect_status(write_status);
+    }
+}
+
+#[test]
 fn the_audit_log_escapes_what_a_terminal_would_obey() {
     const KEY: &str = "hidden\u{9b}\u{202e}";
     let server = Server::start_with(Options::default().args(&["--audit-log", "-"]));
