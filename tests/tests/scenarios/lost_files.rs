@@ -77,6 +77,20 @@ fn newest_log(dir: &Path) -> PathBuf {
 }
 
 #[tokio::test]
+async fn a_wiped_directory_becomes_a_new_store_if_there_is_no_state_directory() {
+    let left = Left::by_kill_9().await;
+    let dir = left.dir.path();
+    std::fs::remove_dir_all(dir).and_then(|()| std::fs::create_dir(dir)).expect("it is ours");
+    let server = Server::start_in(dir, Options::default()).unwrap_or_else(|failure| panic!("{failure}"));
+    assert!(server.logs().contains("New store in"), "{}", server.logs());
+    let listed = sdk::client(&server).list_buckets().send().await.expect("it serves");
+    assert!(listed.buckets().is_empty(), "{listed:?}");
+    let bucket = Bucket::create(&server, State::Enabled).await;
+    bucket.put("small", SMALL).await;
+    assert_eq!(bucket.get("small").await.as_deref(), Some(SMALL));
+}
+
+#[tokio::test]
 async fn a_lost_log_is_refused_whatever_else_is_lost() {
     let left = Left::by_kill_9().await;
     for lost in [&["wal"][..], &["wal", "kv"], &["wal", "segments"], &["wal", "kv", "segments"]] {
