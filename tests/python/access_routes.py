@@ -141,6 +141,24 @@ def copies(source: str) -> Route:
     return route
 
 
+def visits(scene: Scene) -> bool:
+    """Makes the bucket public for one visit. Meanwhile a Deny in its policy applies to everybody."""
+    bucket = scene.bucket
+    esker.ok("PUT", f"/{bucket}?website", "<WebsiteConfiguration><IndexDocument><Suffix>present</Suffix></IndexDocument></WebsiteConfiguration>")
+    esker.ok("DELETE", f"/{bucket}?publicAccessBlock")
+    before = esker.send("GET", f"/{bucket}?policy")
+    statements = json.loads(before.body)["Statement"] if before.status == 200 else []
+    grant = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    esker.ok("PUT", f"/{bucket}?policy", policy_of(*(it | {"Principal": "*"} for it in [grant, *statements])))
+    replies = [scene.send("GET", page, host="{b}.web.test") for page in ("/hr/present", "/hr/")]
+    if statements:
+        esker.ok("PUT", f"/{bucket}?policy", before.body)
+    else:
+        esker.ok("DELETE", f"/{bucket}?policy")
+    (reached,) = {reply is not None and reply.body == SECRET for reply in replies}
+    return reached
+
+
 def forks(scene: Scene) -> bool:
     return scene.run_job("kind=fork&bucket=fork-{b}&of={b}&at=s&incomplete=true") and holds(f"/fork-{scene.bucket}/hr/removed")
 
@@ -236,6 +254,7 @@ ROUTES: dict[str, list[Route]] = {
         sends("HEAD", "/{b}--at-s/hr/removed"),
         copies("/{b}--at-s/hr/removed"),
     ],
+    "[website](websites.md) of a public bucket": [visits],
     "console: download": [browses("download?key=hr/present")],
     "console: download a version": [browses("download?key=hr/present&version={present}"), browses("download?key=hr/removed&at=s")],
     "console: ZIP of a folder": [browses("zip?prefix=hr/&all")],
@@ -288,7 +307,7 @@ def differences(number: int, case: tuple[str, str]) -> list[str]:
     scene = Scene(number, column, holder)
     for name, routes in ROUTES.items():
         cell = TABLE[name].get(column, "yes")
-        expected = {"yes": True, "**yes**": True, "no": False, "no¹": holder == "bucket"}[cell]
+        expected = {"yes": True, "**yes**": True, "no": False, "no¹": holder == "bucket", "no²": holder == "user"}[cell]
         if set(reached := [route(scene) for route in routes]) != {expected}:
             found.append(f"{name}, under {column} in the {holder}'s policy: {reached}, but the manual says {cell}")
     return found
