@@ -58,7 +58,7 @@ impl Repository {
     /// The log decides, as in an election: a deposed leader may have later entries that nobody acknowledged.
     ///
     /// # Errors
-    /// Also for an unreadable catalog that may be the best survivor's: a salvaged one that follows the last regular backup.
+    /// Also for an unreadable catalog that may be the best survivor's: a salvaged one that follows the last complete backup.
     pub async fn merged(&self, name: &str) -> Result<Catalog, Error> {
         let mut best = self.catalog(name).await?;
         if best.origin == Origin::Live {
@@ -72,7 +72,8 @@ impl Repository {
                     if let Some(earlier) = regular {
                         other.carry_over(earlier);
                     }
-                    (regular, unreadable) = (Some(other), None);
+                    unreadable = unreadable.filter(|_| !other.skipped().is_empty());
+                    regular = Some(other);
                 }
                 Ok(other) => best.merge(other),
                 Err(error) if !error.is_unreadable_file() => return Err(error),

@@ -206,4 +206,6 @@ async fn an_unreadable_salvage_blocks_a_partial_backup_only_if_it_may_know_more(
         repository.store.put(&format!("backups/{name}"), "damaged".into()).await.unwrap();
         assert_eq!(repository.newest().await.ok(), expected);
     }
+    commit(&repository, &catalog(11, Origin::Salvaged { term: 1, index: 1 })).await;
+    assert!(repository.newest().await.is_err(), "the partial backup does not supersede it");
 }

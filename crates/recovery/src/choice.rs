@@ -32,6 +32,15 @@ pub(super) async fn choose(
         Some(name) => merged_salvage(repository, &all, &name).await?,
         None => newest(repository, &all, ambiguity).await?,
     };
+    let lineage = Lineage::of(&chosen);
+    if lineage.is_partial || lineage.origin != Origin::Live {
+        for twin in lineage.salvaged_twins(&all) {
+            terminal::note(&format!(
+                "esker: warning: {twin} is from another copy of this store, and its groups may be mixed in. \
+                 Move the salvages of the copy that you don't want out of the folder `backups`"
+            ));
+        }
+    }
     for error in unreadable {
         terminal::note(&format!("esker: warning: an unreadable backup was not considered: {error}"));
     }
@@ -45,7 +54,17 @@ pub(super) async fn warn_of_partial(repository: &Repository, chosen: &Catalog) -
     }
     for group in chosen.skipped() {
         let state = match chosen.further.get(group) {
-            Some(part) => format!("lacks all changes after {}", format_iso8601(part.time)),
+            Some(part) => {
+                let source = match (part.origin, &part.extent) {
+                    (Origin::Live, _) => "",
+                    (_, Extent::Repaired { .. }) => {
+                        ", and is from a salvage whose repair lost earlier ones, too. To do without that salvage, \
+                         give --backup the name that --list shows"
+                    }
+                    _ => ", and is from a salvage",
+                };
+                format!("lacks all changes after {}{source}", format_iso8601(part.time))
+            }
             None => "is missing".to_owned(),
         };
         terminal::note(&format!("esker: warning: the backup is partial: group {} {state}", group.0));

@@ -110,6 +110,18 @@ impl Lineage {
         rivals
     }
 
+    /// The salvages of copies of its store that have gone their own way. One without group 0 has no mark to tell by.
+    pub(super) fn salvaged_twins<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a str> {
+        let own = history(vec![self], all);
+        let salvages = all.iter().filter(|it| it.cluster == self.cluster && it.origin != Origin::Live);
+        salvages
+            .filter(|it| {
+                self.mark.is_some() && it.mark.is_some() && !own.contains(&*it.name) && !it.follows(self)
+            })
+            .map(|it| &*it.name)
+            .collect()
+    }
+
     fn branched_before(&self, other: &Lineage) -> bool {
         self.mark.as_ref().zip(other.mark.as_ref()).is_some_and(|(own, other)| own.branched_before(other))
     }
@@ -190,6 +202,15 @@ mod tests {
 
         let not_upgraded = Lineage { name: "2".into(), time: Timestamp(2), ..first(1) };
         assert_eq!(verdict(&[&old, &shared, &not_upgraded, &clone]), "1 3 | 2");
+    }
+
+    #[test]
+    fn only_the_salvage_of_another_history_is_a_twin() {
+        let shared = next(&first(1), 1, 0);
+        let own = next(&shared, 2, 0);
+        let origin = Origin::Salvaged { term: 1, index: 1 };
+        let all = [next(&shared, 3, 0), next(&own, 4, 0), shared].map(|it| Lineage { origin, ..it });
+        assert_eq!(own.salvaged_twins(&all), ["3"]);
     }
 
     #[test]

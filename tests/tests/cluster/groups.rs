@@ -180,6 +180,25 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
         let bucket = Bucket { client: sdk::patient_client(copy.node(0)), name };
         assert_eq!(bucket.get(key).await.as_deref(), Some(body.as_bytes()));
     }
+    drop(copy);
+
+    cluster.stop();
+    let name = complete_by_salvage(cluster.node(*victims.first().expect("two")), text(repository.path()));
+    let copy = restored(1, repository.path(), &key, &["--accept-data-loss", "--backup", &name]);
+    send(copy.node(0), Request::new("GET", "/unsaved")).expect_status(200);
+}
+
+/// Salvages a voter of the stopped group. Returns the name that the check advises in place of the partial backup's.
+fn complete_by_salvage(voter: &Node, repository: &str) -> String {
+    let names = run(esker().args(["restore", "--list", repository])).success();
+    run(&mut voter.command(&["salvage", repository])).success();
+    let check = |name: &str| run(esker().args(["restore", "--check", repository, "--backup", name])).stderr;
+    let warnings = check(names.lines().last().expect("the partial one"));
+    let advice = warnings.lines().find_map(|line| line.split_once("To use it, give --backup "));
+    let (_, name) = advice.unwrap_or_else(|| panic!("{warnings}"));
+    let warnings = check(name);
+    assert!(warnings.contains("is from a salvage") && !warnings.contains("another copy"), "{warnings}");
+    name.to_owned()
 }
 
 /// The second backup is partial, and the first one is older than the stopped group's bucket `unsaved`.
