@@ -45,7 +45,7 @@ async fn a_node_on_its_own_tells_its_state_to_who_has_its_root_keys() {
     for (command, because) in [
         (&["node", "add", "127.0.0.1:1"][..], "--cluster-address"),
         (&["root-key", "reset"][..], "--data-dir"),
-        (&["root-key", "retire", ACCESS_KEY][..], "no other pair"),
+        (&["root-key", "retire", ACCESS_KEY][..], "no other pair would last; this node is on its own"),
         (&["identity-key", "replace"][..], "nothing is lost"),
     ] {
         let refused = admin(&server, command);

@@ -23,7 +23,7 @@ enum Command {
         /// Its id, or its access key if no other pair has that
         key: String,
     },
-    /// Makes new root keys. The former ones go on working for an hour
+    /// Makes new root keys. In a cluster, the former ones go on working for an hour
     Reset {
         /// The directory of a stopped node on its own, which nobody can ask. Run this as the node's user
         #[arg(long, value_name = "DIR")]

@@ -19,6 +19,9 @@ use std::sync::Arc;
 const GRACE_MILLIS: u64 = 3_600_000;
 /// How often a change is decided anew because others changed identities meanwhile.
 const TRIES_MAX: usize = 20;
+/// How a node that is not in a cluster gets other keys.
+const ADVICE_ALONE: &str = "this node is on its own: stop it and run esker admin root-key reset --data-dir DIR, or give it \
+                            other keys in its settings";
 
 /// Why the row was not read or changed.
 #[derive(Debug, thiserror::Error)]
@@ -159,7 +162,7 @@ impl RootRow {
             let made = match request {
                 RootKeysRequest::Show => return Ok(shown(&pairs, now, None)),
                 RootKeysRequest::Retire(id) => {
-                    retire(&mut pairs, id)?;
+                    retire(&mut pairs, id, self.is_alone)?;
                     None
                 }
                 RootKeysRequest::Reset => Some(self.reset(&mut pairs)?),
@@ -176,11 +179,7 @@ impl RootRow {
 
     fn reset(&self, pairs: &mut Vec<RootKey>) -> Result<MadeKeys, ControlError> {
         if self.is_alone {
-            return Err(ControlError::Refused(
-                "this node is on its own: stop it and run esker admin root-key reset --data-dir DIR, or give it other keys in \
-                 its settings"
-                    .to_owned(),
-            ));
+            return Err(ControlError::Refused(ADVICE_ALONE.to_owned()));
         }
         let missing = || ControlError::Unavailable("this node does not have the identity key".to_owned());
         let key = self.identity_key.key().ok_or_else(missing)?;
@@ -194,7 +193,7 @@ impl RootRow {
 }
 
 /// Ends a pair, which is named by its id, or by its access key if no other has that.
-fn retire(pairs: &mut Vec<RootKey>, name: &str) -> Result<(), ControlError> {
+fn retire(pairs: &mut Vec<RootKey>, name: &str, is_alone: bool) -> Result<(), ControlError> {
     let named = |pair: &RootKey| pair.id == name || pair.access_key == name;
     let refused = |why: String| Err(ControlError::Refused(why));
     match pairs.iter().filter(|pair| named(pair)).count() {
@@ -207,7 +206,8 @@ fn retire(pairs: &mut Vec<RootKey>, name: &str) -> Result<(), ControlError> {
         _ => return refused(format!("several pairs have the access key {name:?}: name one by its id")),
     }
     if !pairs.iter().any(|pair| !named(pair) && pair.until().is_none()) {
-        return refused("no other pair would last: esker admin root-key reset makes one first".to_owned());
+        let advice = if is_alone { ADVICE_ALONE } else { "esker admin root-key reset makes one first" };
+        return refused(format!("no other pair would last; {advice}"));
     }
     pairs.retain(|pair| !named(pair));
     Ok(())
