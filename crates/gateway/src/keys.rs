@@ -4,17 +4,24 @@ use crate::core::Core;
 use esker_client::api::{KeyList, KeyStatus, KeyStep};
 use esker_iam::RingMark;
 use esker_index::command::{ChangeIdentities, StepEnd};
-use esker_index::query::{CountEnvelopes, GetTopology};
+use esker_index::query::{CountEnvelopes, GetBucketSetting, GetTopology, ListDirectory};
+use esker_objects::bucket_settings::BucketSetting as _;
+use esker_objects::encryption::key_name;
 use esker_objects::identities::Changed;
 use esker_objects::refusal::s3_error;
 use esker_objects::walk::{List, Position};
 use esker_rpc::transport::NodeAddress;
+use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{GroupId, NodeId, NodeRole};
+use futures::future::try_join_all;
+use std::collections::BTreeMap;
 
 /// How often an activation is tried while others change identities.
 const TRIES_MAX: usize = 10;
+/// How many buckets are asked for their default encryption at once.
+const BUCKETS_PER_PAGE: usize = 64;
 
 fn required<'a>(given: &'a Query, name: &str) -> Result<&'a str, S3Error> {
     given.get(name).ok_or_else(|| refused(format!("the parameter {name} is missing")))
@@ -77,17 +84,45 @@ async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
     Ok((directory.version(), mark))
 }
 
+/// For each key, the buckets whose default encryption names it.
+async fn bucket_defaults(core: &Core) -> Result<BTreeMap<String, Vec<String>>, S3Error> {
+    let (mut defaults, mut after) = (BTreeMap::<String, Vec<String>>::new(), None);
+    loop {
+        let query = ListDirectory { prefix: String::new(), after, limit: BUCKETS_PER_PAGE };
+        let page = core.metadata.ask(GroupId::DIRECTORY, query).await?;
+        let mut asked = Vec::new();
+        for (_, entry) in &page.entries {
+            let query = GetBucketSetting { bucket: entry.id, kind: BucketEncryption::KIND };
+            asked.push(core.metadata.ask(entry.group, query));
+        }
+        let settings = try_join_all(asked).await?;
+        for ((bucket, _), setting) in page.entries.iter().zip(settings) {
+            let default =
+                setting.and_then(|setting| BucketEncryption::decode(bucket, &setting.value?)?.default);
+            if let Some(DefaultEncryption::Named(Some(id))) = default {
+                defaults.entry(key_name(&id).to_owned()).or_default().push(bucket.to_string());
+            }
+        }
+        if !page.more {
+            return Ok(defaults);
+        }
+        after = page.entries.last().map(|(name, _)| name.to_string());
+    }
+}
+
 pub(crate) async fn list(core: &Core) -> Result<KeyList, S3Error> {
     let (_, mark) = mark(core).await?;
     let mut counts = Vec::new();
     for group in core.metadata.groups().await?.open() {
         counts.extend(core.metadata.ask(group, CountEnvelopes).await?);
     }
+    let mut defaults = bucket_defaults(core).await?;
     let keys = mark.keys().map(|(name, fingerprint)| KeyStatus {
         name: name.to_owned(),
         fingerprint: fingerprint.to_owned(),
         envelopes: counts.iter().filter(|(key, _)| key == name).map(|(_, count)| count).sum(),
         missing_on: mark.lacking(name),
+        default_of: defaults.remove(name).unwrap_or_default(),
     });
     Ok(KeyList { active: mark.active().map(str::to_owned), keys: keys.collect() })
 }

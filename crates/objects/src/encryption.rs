@@ -209,7 +209,7 @@ impl Objects {
 
 /// The name in what a client calls a key: itself, an alias, or an ARN. There is only one ring, so region and account don't count,
 /// and a bucket's default outlives a change of either. MinIO's ARNs have neither: `arn:aws:kms:NAME`.
-fn key_name(id: &str) -> &str {
+pub fn key_name(id: &str) -> &str {
     let id = id.strip_prefix("arn:aws:kms:").map_or(id, |rest| rest.splitn(3, ':').nth(2).unwrap_or(rest));
     id.strip_prefix("key/").or(id.strip_prefix("alias/")).unwrap_or(id)
 }

@@ -162,6 +162,20 @@ fn a_key_is_rotated_and_leaves_the_ring_only_when_nothing_needs_it() {
 }
 
 #[test]
+fn a_key_that_a_buckets_default_names_is_in_use() {
+    let server = Server::start_with(with_ring(&line("old", 1)));
+    ok(&server, put("/bucket", b""));
+    let server = restart(server, with_ring(&[line("old", 1), line("new", 2)].concat()));
+    assert!(key(&server, &["list"]).contains("new unused 0"));
+    let default = b"<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
+        <SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>alias/new</KMSMasterKeyID>\
+        </ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>";
+    ok(&server, put("/bucket?encryption", default).header("content-md5", &md5_base64(default)));
+    let listed = key(&server, &["list"]);
+    assert!(listed.contains("new in use 0") && listed.ends_with("names new: bucket"), "{listed}");
+}
+
+#[test]
 fn a_bucket_is_encrypted_in_place_and_its_versions_stay_the_same() {
     let server = Server::start();
     ok(&server, put("/bucket", b"").header("x-amz-bucket-object-lock-enabled", "true"));

@@ -165,16 +165,21 @@ impl Ring {
             return "no gateway has a key ring (--key-ring); esker admin key new NAME prints a line for one\n".to_owned();
         }
         let mut rows = table(&["NAME", "STATE", "VERSIONS", "MISSING ON"]);
-        for KeyStatus { name, envelopes, missing_on, .. } in &self.list.keys {
+        let mut defaults = String::new();
+        for KeyStatus { name, envelopes, missing_on, default_of, .. } in &self.list.keys {
             let state = match envelopes {
                 _ if self.list.active.as_ref() == Some(name) => "active",
-                0 => "unused",
+                0 if default_of.is_empty() => "unused",
                 _ => "in use",
             };
             let missing = if missing_on.is_empty() { "-".to_owned() } else { missing_on.join(", ") };
             rows.add_row([name.clone(), state.to_owned(), envelopes.to_string(), missing]);
+            if !default_of.is_empty() {
+                defaults +=
+                    &format!("\nBuckets whose default encryption names {name}: {}\n", default_of.join(", "));
+            }
         }
         let changed = self.changed.map(|changed| format!("{changed} changed\n\n")).unwrap_or_default();
-        format!("{changed}{rows}\n")
+        format!("{changed}{rows}\n{defaults}")
     }
 }

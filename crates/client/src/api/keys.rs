@@ -22,6 +22,9 @@ pub struct KeyStatus {
     pub envelopes: u64,
     /// The ids of the gateways that don't have it.
     pub missing_on: Vec<String>,
+    /// The buckets whose default encryption names it. Releases up to 0.5.0 don't report them.
+    #[serde(default)]
+    pub default_of: Vec<String>,
 }
 
 /// What one bounded step of a longer task did.
