@@ -93,6 +93,29 @@ struct Resources {
     patterns: Vec<(String, ResourcePattern)>,
 }
 
+impl Resources {
+    fn texts(&self) -> impl Iterator<Item = &str> {
+        self.patterns.iter().map(|(text, _)| text.as_str())
+    }
+
+    /// Whether they evidently match every bucket and object that a pattern does.
+    fn include(&self, pattern: &str) -> bool {
+        let is_wider = |own: &str| own.strip_suffix('*').is_some_and(|stem| pattern.starts_with(stem));
+        self.listing == Listing::Listed
+            && self.texts().any(|own| own == pattern || own == "arn:aws:s3:::*" || is_wider(own))
+    }
+
+    /// Describes those of them that none of the others evidently includes.
+    fn outside(&self, others: &[&Resources]) -> Vec<String> {
+        let is_included = |pattern: &str| others.iter().any(|other| other.include(pattern));
+        match self.listing {
+            Listing::Listed => self.texts().filter(|text| !is_included(text)).map(str::to_owned).collect(),
+            Listing::Others if is_included("*") || others.contains(&self) => Vec::new(),
+            Listing::Others => vec![format!("all but {}", self.texts().collect::<Vec<_>>().join(" and "))],
+        }
+    }
+}
+
 impl Version {
     const fn text(self) -> &'static str {
         match self {
@@ -121,22 +144,39 @@ impl Policy {
         self.statements.iter().any(Statement::is_public)
     }
 
-    /// The plain actions that it denies without denying their versioned counterparts alike, each with that counterpart. S3
-    /// requests that name a version pass such a Deny.
-    pub fn version_gaps(&self) -> impl Iterator<Item = (Action, Action)> {
+    /// The plain actions that it denies without denying their versioned counterparts alike, each with that counterpart and
+    /// the resources concerned. S3 requests that name a version pass such a Deny.
+    pub fn version_gaps(&self) -> impl Iterator<Item = (Action, Action, Vec<String>)> {
         let denials = || self.statements.iter().filter(|statement| statement.effect == Effect::Deny);
-        VERSIONED.into_iter().filter(move |(_, versioned)| {
-            denials().any(|denial| {
-                denial.denied_plain_actions(*versioned, Surface::Tool).next().is_some()
-                    && !denials().any(|other| other.covers(*versioned) && other.applies_wherever(denial))
-            })
+        VERSIONED.into_iter().filter_map(move |(plain, versioned)| {
+            let mut open = Vec::new();
+            for denial in denials() {
+                if let Some(resources) = &denial.resources
+                    && denial.denied_plain_actions(versioned, Surface::Tool).next().is_some()
+                {
+                    let others: Vec<&Resources> = denials()
+                        .filter(|other| other.covers(versioned) && other.applies_whenever(denial))
+                        .filter_map(|other| other.resources.as_ref())
+                        .collect();
+                    open.extend(resources.outside(&others));
+                }
+            }
+            open.sort_unstable();
+            open.dedup();
+            (!open.is_empty()).then_some((plain, versioned, open))
         })
     }
 
+    /// The patterns in `Resource` and `NotResource`, as they are written.
+    pub fn resource_texts(&self) -> impl Iterator<Item = &str> {
+        self.statements.iter().filter_map(|statement| statement.resources.as_ref()).flat_map(Resources::texts)
+    }
+
     /// The actions that a Deny lists in vain, since it names only buckets for an action on objects, or the reverse. Each comes
-    /// with the form of the resource that it needs.
+    /// with the form of the resource that it needs. What [`Policy::shallow_denials`] reports is left out.
     pub fn inert_denials(&self) -> Vec<(&str, &'static str)> {
-        let mut inert = Vec::new();
+        let (mut inert, shallow) = (Vec::new(), self.shallow_denials());
+        let is_shallow = |text: &str| shallow.iter().any(|(resource, _)| *resource == text);
         for Statement { effect, actions, resources, .. } in &self.statements {
             let (Effect::Deny, Listing::Listed, Some(Resources { listing: Listing::Listed, patterns })) =
                 (effect, actions.listing, resources)
@@ -147,7 +187,9 @@ impl Policy {
                 |is_so: fn(&str) -> bool| patterns.iter().all(|(text, _)| !text.contains('$') && is_so(text));
             let (missed, needed) = if all(|text| text.contains('/')) {
                 (Scope::Bucket, "arn:aws:s3:::BUCKET")
-            } else if all(|text| !text.contains(['/', '*', '?'])) {
+            } else if all(|text| !text.contains(['/', '*', '?']))
+                && !patterns.iter().all(|(text, _)| is_shallow(text))
+            {
                 (Scope::Object, "arn:aws:s3:::BUCKET/*")
             } else {
                 continue;
@@ -280,13 +322,9 @@ impl Statement {
         surface.plain_actions(action).filter(move |(plain, _)| binds && self.covers(*plain))
     }
 
-    /// Whether its resources and conditions evidently match every request that another statement's do.
-    fn applies_wherever(&self, other: &Statement) -> bool {
-        let is_everything = |resources: &Resources| {
-            resources.listing == Listing::Listed && resources.patterns.iter().any(|(text, _)| text == "*")
-        };
-        (self.resources == other.resources || self.resources.as_ref().is_some_and(is_everything))
-            && self.conditions.iter().all(|condition| other.conditions.contains(condition))
+    /// Whether its conditions evidently hold for every request that another statement's do.
+    fn applies_whenever(&self, other: &Statement) -> bool {
+        self.conditions.iter().all(|condition| other.conditions.contains(condition))
     }
 
     /// Whether it lists an action without a wildcard.

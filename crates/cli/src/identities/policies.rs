@@ -14,6 +14,8 @@ use std::path::Path;
 
 /// IAM takes no longer document, white space included.
 const FILE_BYTES_MAX: u64 = 128 << 10;
+/// Most resources that one warning names.
+const RESOURCES_SHOWN: usize = 5;
 
 /// What a command asks for.
 pub(super) enum Chosen {
@@ -96,7 +98,7 @@ pub(super) async fn add(
         Err(error) => return Err(error.into()),
     };
     for warning in spelling::warnings(&text).into_iter().chain(gap_warnings(&text)) {
-        terminal::note(&format!("esker: warning: {warning}"));
+        terminal::note(&format!("esker: warning: {}", printable(&warning)));
     }
     let text = format!("policy {name} is {}\n", if is_new { "added" } else { "replaced" });
     Ok(Report::new(text, &json!({ "policy": name, "arn": arn, "added": is_new })))
@@ -105,10 +107,14 @@ pub(super) async fn add(
 /// A warning for each action that the policy's Deny statements leave open.
 fn gap_warnings(document: &str) -> Vec<String> {
     let Ok(policy) = Policy::parse(document, PolicyKind::Managed) else { return Vec::new() };
-    let warning = |(plain, versioned): (Action, Action)| {
+    let warning = |(plain, versioned, resources): (Action, Action, Vec<String>)| {
+        let on = match resources.len().saturating_sub(RESOURCES_SHOWN) {
+            0 => resources.join(", "),
+            more => format!("{} and {more} more", resources[..RESOURCES_SHOWN].join(", ")),
+        };
         let (plain, versioned) = (plain.text(), versioned.text());
         format!(
-            "the Deny of {plain} does not stop S3 requests for versions; to stop those, deny {versioned} too"
+            "the Deny of {plain} on {on} does not stop S3 requests for versions; to stop those, deny {versioned} too"
         )
     };
     let inert = policy.inert_denials().into_iter().map(|(action, needed)| {
@@ -305,11 +311,35 @@ mod tests {
         }
     }
 
+    fn warnings_of(denials: &[(&str, &str)]) -> Vec<String> {
+        let mut statements = Vec::new();
+        for (action, paths) in denials {
+            let resources: Vec<_> = paths.split(' ').map(|path| format!("arn:aws:s3:::{path}")).collect();
+            statements.push(json!({ "Effect": "Deny", "Action": action, "Resource": resources }));
+        }
+        gap_warnings(&json!({ "Statement": statements }).to_string())
+    }
+
+    #[test]
+    fn only_resources_whose_versions_stay_open_are_named() {
+        let told =
+            |paths: &str| warnings_of(&[("s3:GetObject", paths), ("s3:GetObjectVersion", "b/*")]).concat();
+        assert_eq!(told("b/hr/*"), "");
+        assert!(told("b/hr/* c/*").contains("on arn:aws:s3:::c/* does not"));
+        assert!(told("c/* d/* e/* f/* g/* h/* i/*").contains("g/* and 2 more does not"));
+    }
+
+    #[test]
+    fn a_bucket_in_place_of_its_objects_gets_one_warning() {
+        let alone = warnings_of(&[("s3:DeleteObject*", "b")]);
+        assert!(alone.len() == 1 && alone[0].ends_with("add arn:aws:s3:::b/*"), "{alone:?}");
+        let beside = warnings_of(&[("s3:DeleteObject*", "b"), ("s3:GetObject*", "b/*")]);
+        assert!(beside.len() == 1 && beside[0].contains("matches nothing"), "{beside:?}");
+    }
+
     #[test]
     fn a_deny_on_the_wrong_kind_of_resource_is_flagged() {
         for (effect, action, resource, is_flagged) in [
-            ("Deny", "s3:GetObject", "b", true),
-            ("Deny", "s3:DeleteObject*", "b", true),
             ("Deny", "s3:ListBucket", "b/hr/*", true),
             ("Deny", "s3:GetObject", "b*", false),
             ("Deny", "s3:GetObject", "b/hr/*", false),

@@ -1,7 +1,7 @@
-//! Finds misspelt actions. IAM accepts them in identity policies, since published ones name actions that exist only at AWS.
+//! Finds misspelt actions and resources. IAM accepts them in identity policies, since published ones name what only AWS has.
 
 use esker_access::{Action, Policy, PolicyKind, names_amazon_only_action};
-use esker_s3::printable::printable;
+use esker_types::BucketName;
 use std::collections::BTreeSet;
 
 /// The known action that is nearest to an unknown name or pattern. `None` if it belongs to another service of AWS.
@@ -22,21 +22,53 @@ pub(super) fn nearest(name: &str) -> Option<&'static str> {
     (is_ours || distance(nearest) <= 1).then(|| nearest.text())
 }
 
-/// A warning for each action in a policy that is probably misspelt.
+fn resource_warning(resource: &str) -> Option<String> {
+    if resource.ends_with(char::is_whitespace) {
+        return Some(format!(
+            "the resource {resource:?} ends with white space, so it matches only names that do too"
+        ));
+    }
+    let bucket = resource.strip_prefix("arn:aws:s3:::")?.split('/').next()?;
+    let can_exist = bucket.contains(['*', '?', '$']) || BucketName::parse(bucket).is_ok();
+    (!can_exist)
+        .then(|| format!("the resource {resource} matches nothing: no bucket can be named {bucket:?}"))
+}
+
+/// A warning for each action or resource in a policy that is probably misspelt.
 pub(super) fn warnings(document: &str) -> Vec<String> {
     let Ok(policy) = Policy::parse(document, PolicyKind::Managed) else { return Vec::new() };
     let warning = |name: &str| {
         let nearest = nearest(name)?;
-        Some(format!("{} matches no action that Esker knows; the nearest is {nearest}", printable(name)))
+        Some(format!("{name} matches no action that Esker knows; the nearest is {nearest}"))
     };
     let unknown: BTreeSet<_> =
         policy.unknown_actions().filter(|name| !names_amazon_only_action(name)).collect();
-    unknown.into_iter().filter_map(warning).collect()
+    let resources: BTreeSet<_> = policy.resource_texts().collect();
+    unknown
+        .into_iter()
+        .filter_map(warning)
+        .chain(resources.into_iter().filter_map(resource_warning))
+        .collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_impossible_bucket_or_a_trailing_space_is_flagged() {
+        for (path, count) in [
+            ("s3://files/*", 1),
+            ("Files/*", 1),
+            ("files/hr/* ", 1),
+            ("files/a b", 0),
+            ("f*", 0),
+            ("${aws:username}/*", 0),
+        ] {
+            let statement = format!(r#"{{"Effect":"Deny","Action":"*","Resource":"arn:aws:s3:::{path}"}}"#);
+            assert_eq!(warnings(&format!(r#"{{"Statement":[{statement}]}}"#)).len(), count, "{path}");
+        }
+    }
 
     #[test]
     fn misspelt_actions_are_named_but_not_those_that_only_aws_has() {
