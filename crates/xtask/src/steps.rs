@@ -46,6 +46,9 @@ const PURE: [&str; 11] = [
 const MC: &str = "mc::";
 const OPENTOFU: &str = "opentofu::";
 
+/// Tests of the console that first write up to a million objects. Each takes a part of its own.
+const LARGE_FOLDERS: [&str; 2] = ["browser::console_archives", "browser::console_opens_a_large_folder"];
+
 /// What a short run tests with other people's programs: each main program once, and the table of what a Deny covers.
 const CLIENTS_SAMPLE: [&str; 4] =
     ["aws_cli_2::", "boto3::boto3_sends_trailers", "browser::console_uploads_deletes", "denials::"];
@@ -126,6 +129,7 @@ pub(crate) const STEPS: &[Step] = &[
     step("end to end: upgrades", Some(400), 1, end_to_end_upgrades),
     step("end to end: one node", Some(750), 3, end_to_end_scenarios),
     step("end to end: Python and command line clients", Some(600), 1, end_to_end_clients),
+    step("end to end: large folders", None, LARGE_FOLDERS.len(), end_to_end_large_folders),
     step("end to end: imports", Some(300), 1, end_to_end_imports),
     step("end to end: mc and OpenTofu", None, 1, end_to_end_mc_and_opentofu),
     step("end to end: partitions", Some(200), 1, end_to_end_partitions),
@@ -308,8 +312,14 @@ fn end_to_end_clients(context: &Context<'_>, part: Part) -> Result<(), TaskError
         ));
     }
     let venv = venv::ensure(context.workspace)?;
-    let args = [context.sample(&CLIENTS_SAMPLE), skipping(&[MC, OPENTOFU])].concat();
+    let args =
+        [context.sample(&CLIENTS_SAMPLE), skipping(&[MC, OPENTOFU]), skipping(&LARGE_FOLDERS)].concat();
     end_to_end(context, part, "test clients", &args, &[("ESKER_E2E_VENV", &venv)])
+}
+
+fn end_to_end_large_folders(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    let venv = venv::ensure(context.workspace)?;
+    end_to_end(context, part, "test clients", &LARGE_FOLDERS, &[("ESKER_E2E_VENV", &venv)])
 }
 
 /// As [`need`], for a program that Debian does not have.
