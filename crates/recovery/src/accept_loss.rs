@@ -3,9 +3,9 @@
 //! The rows are read twice: for the data to check, and afterwards for the names of what is lost. A data id is used only
 //! once, so data that is in use both times was not deleted in between.
 
-use super::BackupError;
 use super::report::{Lost, list};
 use super::take::Cluster;
+use super::{BackupError, Host};
 use clap::Args;
 use esker_backup::Error;
 use esker_cli::format::counted;
@@ -49,7 +49,7 @@ type Blob = (BlobId, u64);
 
 impl AcceptLoss {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
-        let cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
+        let cluster = Cluster::new(self.connection, &Host::real()).map_err(BackupError::Usage)?;
         let refused = |error| match error {
             Error::Source(why) => BackupError::Refused(why),
             error => error.into(),

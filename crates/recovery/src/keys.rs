@@ -2,7 +2,7 @@
 
 use super::BackupError;
 use esker_backup::Catalog;
-use esker_env::{OsDisk, read_file};
+use esker_env::{Disk, read_file};
 use esker_iam::{IdentityKey, KeyMark, RingMark};
 use esker_index::keys;
 use esker_index::records::{IdentityRecord, Record as _};
@@ -41,6 +41,7 @@ pub(super) fn identity(catalog: &Catalog, name: &str) -> Option<IdentityRecord> 
 /// Reads the identity key, and makes sure that it is the backup's. None if the backup needs none.
 pub(super) fn read_identity_key(
     catalog: &Catalog,
+    disk: &dyn Disk,
     path: Option<&Path>,
 ) -> Result<Option<[u8; 32]>, BackupError> {
     let Some(mark) = identity_mark(catalog) else { return Ok(None) };
@@ -52,7 +53,7 @@ pub(super) fn read_identity_key(
         ));
     };
     let wrong = |what: &str| BackupError::Usage(format!("{} {what}", path.display()));
-    let bytes = read_file(&OsDisk, path, 4096)?.ok_or_else(|| wrong("does not exist"))?;
+    let bytes = read_file(disk, path, 4096)?.ok_or_else(|| wrong("does not exist"))?;
     let key = <[u8; 32]>::try_from(bytes).ok().filter(|key| mark.is_of(&IdentityKey::new(*key)));
     key.map(Some).ok_or_else(|| wrong("is not the identity key of this backup"))
 }

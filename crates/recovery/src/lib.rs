@@ -6,6 +6,7 @@ mod bucket;
 mod choice;
 mod fill;
 mod founders;
+mod host;
 mod keys;
 mod lease;
 mod lineage;
@@ -22,6 +23,7 @@ mod split;
 mod take;
 
 pub use accept_loss::AcceptLoss;
+pub use host::{Host, Network};
 pub use recover::Recover;
 pub use restore::Restore;
 pub use salvage::Salvage;
@@ -56,15 +58,24 @@ pub enum Command {
 impl Command {
     /// Runs the command, and prints its outcome.
     pub fn run(self) -> ExitCode {
-        let outcome: LocalBoxFuture<'_, Result<String, BackupError>> = match self {
-            Command::Backup(given) => Box::pin(given.run()),
-            Command::Restore(given, node) => Box::pin(given.run(node)),
-            Command::Salvage(given, node) => Box::pin(given.run(node)),
+        run_brief(self.outcome(&Host::real()), BackupError::exit_code)
+    }
+
+    /// Runs a backup, a restore or a salvage on another machine than the process's, and returns what it would print.
+    pub async fn run_on(self, host: &Host) -> Result<String, String> {
+        assert!(matches!(self, Command::Backup(_) | Command::Restore(..) | Command::Salvage(..)));
+        self.outcome(host).await.map_err(|error| error.to_string())
+    }
+
+    fn outcome(self, host: &Host) -> LocalBoxFuture<'_, Result<String, BackupError>> {
+        match self {
+            Command::Backup(given) => Box::pin(given.run(host)),
+            Command::Restore(given, node) => Box::pin(given.run(node, host)),
+            Command::Salvage(given, node) => Box::pin(given.run(node, host)),
             Command::AcceptLoss(given) => Box::pin(given.run()),
             Command::Recover(given, node) => Box::pin(given.run(node)),
             Command::SplitDisks(given, node) => Box::pin(given.run(node)),
-        };
-        run_brief(outcome, BackupError::exit_code)
+        }
     }
 }
 

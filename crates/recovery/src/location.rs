@@ -1,11 +1,10 @@
 //! How commands are told where a repository is.
 
-use super::BackupError;
 use super::bucket::BucketStore;
+use super::{BackupError, Host};
 use clap::Args;
 use esker_backup::{Check, DirectoryStore, Repository, Store};
 use esker_client::{Overrides, Policy, Target};
-use esker_env::{Disk as _, OsDisk, OsRandom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -37,19 +36,19 @@ pub(super) struct Location {
 
 impl Location {
     /// Opens the repository, and makes sure that it can be read.
-    pub(super) async fn open(self, check: Check) -> Result<Repository, BackupError> {
+    pub(super) async fn open(self, check: Check, host: &Host) -> Result<Repository, BackupError> {
         esker_env::write_privately();
-        let repository = Repository::new(self.store().map_err(BackupError::Usage)?, check);
+        let repository = Repository::new(self.store(host).map_err(BackupError::Usage)?, check);
         repository.names().await?;
         Ok(repository)
     }
 
     /// Opens a repository that is only read, so its directory must exist.
-    pub(super) async fn open_existing(self, check: Check) -> Result<Repository, BackupError> {
+    pub(super) async fn open_existing(self, check: Check, host: &Host) -> Result<Repository, BackupError> {
         let directory = (!self.repository.contains("://")).then(|| PathBuf::from(&self.repository));
-        let repository = self.open(check).await?;
+        let repository = self.open(check, host).await?;
         if let Some(directory) = directory
-            && OsDisk.metadata(&directory)?.is_none()
+            && host.backups.metadata(&directory)?.is_none()
         {
             return Err(BackupError::Refused(format!(
                 "the repository {} does not exist. Give the directory that `esker backup` wrote to, and check that its disk \
@@ -60,7 +59,7 @@ impl Location {
         Ok(repository)
     }
 
-    fn store(self) -> Result<Box<dyn Store>, String> {
+    fn store(self, host: &Host) -> Result<Box<dyn Store>, String> {
         let unknown = || format!("{:?} is neither a directory nor s3://BUCKET/PREFIX", self.repository);
         let Some((scheme, path)) = self.repository.split_once("://") else {
             // A backup that silently stays on this machine is worse than none.
@@ -77,7 +76,11 @@ impl Location {
                 ));
             }
             let root = std::path::absolute(&self.repository).map_err(|_| unknown())?;
-            return Ok(Box::new(DirectoryStore { disk: Arc::new(OsDisk), root, random: Arc::new(OsRandom) }));
+            return Ok(Box::new(DirectoryStore {
+                disk: host.backups.clone(),
+                root,
+                random: host.world.random.clone(),
+            }));
         };
         let mut folders = path.split('/').filter(|folder| !folder.is_empty());
         let bucket = folders.next().filter(|_| scheme == "s3").ok_or_else(unknown)?.to_owned();

@@ -6,12 +6,11 @@ use super::founders::{self, Founders};
 use super::location::Location;
 use super::new_cluster::{NewCluster, Secrets};
 use super::report::Report;
-use super::{BackupError, NodeSettings, keys};
+use super::{BackupError, Host, Network, NodeSettings, keys};
 use clap::Args;
 use esker_backup::{Check, Origin};
 use esker_cli::{FormatArgs, terminal};
 use esker_node::disks::survey;
-use esker_node::open_stores::World;
 use esker_node::settings::Settings;
 use esker_rpc::DataLoss;
 use esker_types::ErasureMode;
@@ -64,7 +63,7 @@ pub struct Restore {
 }
 
 impl Restore {
-    pub(crate) async fn run(self, node: NodeSettings) -> Result<String, BackupError> {
+    pub(crate) async fn run(self, node: NodeSettings, host: &Host) -> Result<String, BackupError> {
         let settings = (!self.list && !self.check).then(|| node.load()).transpose()?;
         // A damaged blob can get no stripe row, so all nodes must know of it before they derive their rows.
         // So a restore codes only when it is asked to.
@@ -72,7 +71,7 @@ impl Restore {
             settings.as_ref().and_then(|it| it.cluster.new_cluster.erasure).unwrap_or(ErasureMode::Off);
         let reads_all = self.check || (erasure != ErasureMode::Off && self.accept_data_loss);
         let repository =
-            self.location.open_existing(if reads_all { Check::Content } else { Check::Length }).await?;
+            self.location.open_existing(if reads_all { Check::Content } else { Check::Length }, host).await?;
         let format = self.output.format();
         let output =
             |text: String, document: Value| esker_cli::Report::indented(text, &document).output(format);
@@ -93,7 +92,7 @@ impl Restore {
             |report: &Report, conclusion: &str| output(format!("{report}{conclusion}"), json!(report));
         let key = match self.identity_key.as_deref() {
             None if self.check || self.without_identity_key => None,
-            path => keys::read_identity_key(&catalog, path)?,
+            path => keys::read_identity_key(&catalog, &*host.backups, path)?,
         };
         let Some(settings) = settings else {
             let report = report(repository.missing(&catalog).await?).await?;
@@ -106,7 +105,7 @@ impl Restore {
             return Ok(render(&report, "All of its files are intact.\n"));
         };
 
-        let world = World::real();
+        let world = &host.world;
         let founders = founders::of(&settings, &*world.disk)?;
         let secrets = if key.is_some() { Secrets::Kept } else { Secrets::Lost };
         let loss = if self.accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
@@ -117,7 +116,9 @@ impl Restore {
         };
         // Looking for missing data takes long, so wrong settings are refused first.
         plan(BTreeSet::new())?;
-        refuse_running_peers(&settings).await?;
+        if matches!(host.network, Network::Real) {
+            refuse_running_peers(&settings).await?;
+        }
         if let Some(disks) = &settings.disks {
             survey::check_separate(disks).await.map_err(BackupError::Refused)?;
         }
@@ -138,7 +139,7 @@ impl Restore {
             identity_key: key,
             loss,
         };
-        let Filled { damaged, suspended } = restoring.fill(&world).await?;
+        let Filled { damaged, suspended } = restoring.fill(world).await?;
         let mut conclusion = conclusion(&settings, &founders, &cluster);
         if !damaged.is_subset(&missing) {
             conclusion += "Damaged files were skipped. Once the cluster runs, record their loss with `esker accept-loss`.\n";

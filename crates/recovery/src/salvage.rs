@@ -7,7 +7,7 @@ use super::lineage::is_catalog_row;
 use super::location::Location;
 use super::recover::{Rebuilt, RecoveryReport};
 use super::report::Report;
-use super::{BackupError, NodeSettings, lease};
+use super::{BackupError, Host, NodeSettings, lease};
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::{
@@ -18,7 +18,7 @@ use esker_cli::FormatArgs;
 use esker_cli::format::bytes;
 use esker_metadata::RowBatches;
 use esker_node::backup_service::read_whole;
-use esker_node::open_stores::{self, Opened, Words, World};
+use esker_node::open_stores::{self, Opened, Words};
 use esker_node::start_error::StartError;
 use esker_rpc::Storage;
 use esker_storage::{DataDir, IndexStart};
@@ -53,22 +53,23 @@ pub struct Salvage {
 }
 
 impl Salvage {
-    pub(crate) async fn run(self, node: NodeSettings) -> Result<String, BackupError> {
-        let (settings, world) = (node.load_one()?, World::real());
+    pub(crate) async fn run(self, node: NodeSettings, host: &Host) -> Result<String, BackupError> {
+        let (settings, world) = (node.load_one()?, &host.world);
         // This may be the last chance to replace a damaged file.
-        let repository = self.location.open(Check::Content).await?;
+        let repository = self.location.open(Check::Content, host).await?;
         let path = &settings.data_dirs.system;
         let empty = || BackupError::Usage(format!("there is no node's data in {}", path.display()));
         if !DataDir::has_data(&*world.disk, path)? {
             return Err(empty());
         }
-        let dir = open_stores::data_dir(&settings, &world)?;
+        let dir = open_stores::data_dir(&settings, world)?;
         let cluster = dir.affiliation().cluster().ok_or_else(empty)?;
         let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
-        let is_corrupt = esker_kv::is_aside(&dir.kv())? || esker_kv::find_corrupt_file(&dir.kv()).is_some();
+        let is_corrupt = world.engine.is_none()
+            && (esker_kv::is_aside(&dir.kv())? || esker_kv::find_corrupt_file(&dir.kv()).is_some());
         let opened = match is_corrupt && settings.cluster.roles.has(NodeRole::Metadata) {
             true => None,
-            false => match open_stores::roles(&settings, &words, &world, &dir, &[]) {
+            false => match open_stores::roles(&settings, &words, world, &dir, &[]) {
                 Err(
                     StartError::IndexDamaged { .. }
                     | StartError::LogDamaged { .. }
@@ -80,7 +81,7 @@ impl Salvage {
         let (mut saved, format) = (Salvaged::default(), self.output.format());
         let Some(Opened { engine, wal, storage, .. }) = opened else {
             let (mut shards, ends) = (repository.count_shards().await?, repository.coded_ends().await?);
-            let rebuilt = Rebuilt::make(&settings, &world, &dir, BTreeMap::new(), ends).await?;
+            let rebuilt = Rebuilt::make(&settings, world, &dir, BTreeMap::new(), ends).await?;
             // Only now: the rebuild blocks the thread that would renew the lease.
             lease::hold(&repository, Purpose::Backup, async |lease| {
                 lease.mark_salvage(cluster).await?;
@@ -99,7 +100,7 @@ impl Salvage {
                 Ok::<_, BackupError>(())
             })
             .await?;
-            rebuilt.discard(&world).await?;
+            rebuilt.discard(world).await?;
             return Ok(saved.report().output(format));
         };
         lease::hold(&repository, Purpose::Backup, async |lease| {

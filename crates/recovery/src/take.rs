@@ -5,7 +5,7 @@ use super::location::Location;
 use super::outcome::Outcome;
 use super::read_ahead::ReadAhead;
 use super::report::Report;
-use super::{BackupError, describe, lease};
+use super::{BackupError, Host, Network, describe, lease};
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
@@ -16,7 +16,6 @@ use esker_backup::{
 use esker_cli::{ConnectionArgs, FormatArgs};
 use esker_client::api::Call;
 use esker_client::{Client, Policy, Request};
-use esker_env::{OsRandom, Random as _};
 use esker_index::clock::is_far_ahead;
 use esker_index::command::HoldGarbage;
 use esker_s3::times::parse_amz_date;
@@ -65,9 +64,10 @@ fn backups_to_keep(text: &str) -> Result<NonZeroUsize, &'static str> {
 }
 
 impl Backup {
-    pub(crate) async fn run(self) -> Result<String, BackupError> {
-        let mut cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
-        let repository = self.location.open(if self.repair { Check::Content } else { Check::Length }).await?;
+    pub(crate) async fn run(self, host: &Host) -> Result<String, BackupError> {
+        let mut cluster = Cluster::new(self.connection, host).map_err(BackupError::Usage)?;
+        let repository =
+            self.location.open(if self.repair { Check::Content } else { Check::Length }, host).await?;
         let mut is_holding = false;
         // Garbage is held only once the wait for a prune is over, since the cluster frees no space meanwhile.
         let saved = lease::hold(&repository, Purpose::Backup, async |lease| {
@@ -176,9 +176,16 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn new(connection: ConnectionArgs) -> Result<Cluster, String> {
-        let client = connection.client().map_err(|error| error.to_string())?;
-        Ok(Cluster { client: client.with_policy(NODE_POLICY), holder: OsRandom.u64(), skipped: Vec::new() })
+    pub(super) fn new(connection: ConnectionArgs, host: &Host) -> Result<Cluster, String> {
+        let client = match &host.network {
+            Network::Real => connection.client().map_err(|error| error.to_string())?,
+            Network::Simulated(client) => client.clone().ok_or("no store is running")?,
+        };
+        Ok(Cluster {
+            client: client.with_policy(NODE_POLICY),
+            holder: host.world.random.u64(),
+            skipped: Vec::new(),
+        })
     }
 
     async fn copy(&self, id: ClusterId, lease: &Lease<'_>) -> Result<(Catalog, Copied, Report), Error> {
