@@ -23,6 +23,7 @@ pub mod invariants;
 pub mod liveness;
 pub mod mutants;
 pub mod oracle;
+pub mod rescue;
 pub mod run;
 pub mod scale;
 pub mod scenarios;

@@ -6,9 +6,11 @@ use esker_index::command::{
     ChangeReader, CommandBody, DataCommand, ErasureCommand, FeedCommand, Guard, JobCommand, ObjectCommand,
     ReaderChange, UndoCommand,
 };
+use esker_index::keys;
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, GetFeed, Query};
-use esker_index::records::{ShardRef, StripeRecord};
+use esker_index::records::{HistoryRecord, Record as _, ShardRef, StripeRecord};
+use esker_kv::{Batch, Durability, Engine as _};
 use esker_objects::mutant::Mutant as Switch;
 use esker_rpc::testing::{Delegate, MetadataDelegate};
 use esker_rpc::{
@@ -21,6 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::invariants::MachineRows;
+use crate::scenarios::expiry;
 use crate::world::machine::Machine;
 
 /// A mistake.
@@ -50,6 +53,8 @@ pub enum Mutant {
     ExpireEarly,
     /// Lifecycle rules count days that outlast the run.
     ExpireNever,
+    /// A restore leaves lifecycle rules running.
+    ExpireRestored,
     /// Each batch of an undo job leaves out its last key.
     SkipUndoKeys,
     /// The job that encrypts a bucket takes versions for removed that are not.
@@ -96,6 +101,27 @@ impl Mutant {
                 | Mutant::NeverScrub
         )
     }
+}
+
+/// Takes the pause of lifecycle rules out of the rows that a restore has written.
+///
+/// # Errors
+/// A row is corrupt.
+pub fn unpause_lifecycle(machines: &[Arc<Machine>]) -> Result<(), String> {
+    let Some((bucket, rows)) = MachineRows::of_bucket(machines, expiry::BUCKET)? else { return Ok(()) };
+    let key = keys::history(bucket);
+    let Some(paused) = rows.load(&key) else { return Ok(()) };
+    let running = HistoryRecord { is_lifecycle_paused: false, ..paused }.encode(FormatLevel::NEWEST);
+    for engine in machines.iter().map(|machine| machine.engine()) {
+        let mut batch = Batch::new();
+        for (_, space, view) in engine.spaces("") {
+            if matches!(view.get(&space, &key), Ok(Some(_))) {
+                batch.put(&space, key.clone(), running.clone());
+            }
+        }
+        engine.commit(batch, Durability::Synced).expect("memory does not fail");
+    }
+    Ok(())
 }
 
 /// Blobs whose late replicas are kept secret.

@@ -74,6 +74,18 @@ impl Oracle {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The oracle of a store that is restored from this one. It knows only the values and their locks.
+    pub fn successor(&self) -> Oracle {
+        let state = self.lock();
+        Oracle {
+            state: Arc::new(Mutex::new(State {
+                next: state.next,
+                locks: state.locks.clone(),
+                ..State::default()
+            })),
+        }
+    }
+
     /// A moment of the simulation's own order: later in it is later here.
     pub fn moment(&self, nanos: u64) -> Moment {
         self.lock().moment(nanos)

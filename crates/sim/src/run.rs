@@ -5,6 +5,7 @@ use crate::faults::{DiskPace, Trouble, below, clock_jump, forming};
 use crate::invariants::{EqualStates, Invariants};
 use crate::liveness::{self, End};
 use crate::mutants::Mutant;
+use crate::rescue::{Rescue, judge, restore, salvage};
 use crate::world::coding::Hardship;
 use crate::world::gateway::reach;
 use crate::world::operator::Operator;
@@ -34,6 +35,9 @@ const REPLACE_INTERVAL: Duration = Duration::from_millis(500);
 const AUDIT_LIMIT: Duration = Duration::from_secs(800);
 /// Replicas agree within this time when nobody writes.
 const AGREE_LIMIT: Duration = Duration::from_secs(10);
+
+/// The longest job of a disk during a restore. Without any delay, nothing could interrupt it.
+const RESTORE_DELAY: Duration = Duration::from_millis(3);
 
 /// What panicked, in whichever task.
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -69,13 +73,10 @@ pub fn run(seed: u64, mutant: Option<Mutant>, groups: Option<NonZeroU16>) -> Rep
     let pace = DiskPace::new(scale.disk_delay_max);
     let (delays, of_disks) = (random.fork(), pace.clone());
     let _one = OneThread::begin(move || of_disks.next(&delays));
-    let mut run = Run {
-        cluster: Cluster::start(seed, scale.clone(), mutant, &random.fork()),
-        invariants: Invariants::default(),
-        replace_due: None,
-    };
+    let mut run = Run::new(Cluster::start(seed, scale.clone(), mutant, &random.fork()), seed);
     let verdict = run
-        .all(&random, pace)
+        .all(&random, pace.clone())
+        .and_then(|()| run.restore(&pace))
         .and_then(|()| if clock_jump::is_in(seed) { run.jump_clocks() } else { Ok(()) });
     let cluster = &run.cluster;
     cluster.note(format_args!("verdict: {verdict:?}"));
@@ -95,17 +96,33 @@ struct Run {
     invariants: Invariants,
     /// When lost nodes are replaced next. Until all has healed they keep running, if they can.
     replace_due: Option<Duration>,
+    /// For saving and restoring, which thus change nothing else of a seed.
+    rescue_random: SeededRandom,
 }
 
 impl Run {
+    fn new(cluster: Cluster, seed: u64) -> Run {
+        Run {
+            cluster,
+            invariants: Invariants::default(),
+            replace_due: None,
+            rescue_random: SeededRandom::new(!seed),
+        }
+    }
+
     fn all(&mut self, random: &SeededRandom, pace: DiskPace) -> Result<(), String> {
         self.form(&random.fork())?;
         let hardship = self.cluster.scale.features.hardship();
         let mut trouble = Trouble::new(random.fork(), pace, self.cluster.elapsed());
         let end = self.cluster.elapsed() + self.cluster.scale.trouble;
         let mut upgrade = self.cluster.scale.upgrade_after().map(|after| self.cluster.elapsed() + after);
+        let mut disaster = (self.cluster.scale.features.rescue == Some(Rescue::Salvage))
+            .then(|| end - Duration::from_millis(100 + self.rescue_random.below(5_000)));
         while self.cluster.elapsed() < end {
             trouble.step(&mut self.cluster);
+            if disaster.take_if(|at| *at <= self.cluster.elapsed()).is_some() {
+                salvage::keep_survivors(&self.cluster, &trouble, &self.rescue_random)?;
+            }
             if upgrade.take_if(|at| *at <= self.cluster.elapsed()).is_some() {
                 self.cluster.oracle.saw(if trouble.is_calm() { "upgrade" } else { "upgrade during a fault" });
                 self.cluster.raise_level(FormatLevel::NEWEST);
@@ -171,6 +188,29 @@ impl Run {
         });
         machine.set_beginning(flags);
         self.cluster.restart(at);
+        Ok(())
+    }
+
+    /// Makes a new cluster of what was saved, if anything was, and runs it under the same invariants.
+    fn restore(&self, pace: &DiskPace) -> Result<(), String> {
+        let (original, random) = (&self.cluster, &self.rescue_random);
+        let Some(rescue) = original.scale.features.rescue else { return Ok(()) };
+        if rescue == Rescue::Salvage {
+            // A real thread reads the rows, and time stands still until it ends. The repository does not depend on its speed.
+            pace.set(Duration::ZERO);
+            salvage::run(original)?;
+            determinism::seed(random.u64());
+        }
+        pace.set(RESTORE_DELAY);
+        let mut run = Run::new(original.successor(random), random.u64());
+        restore::run(&original.plan.vault, &run.cluster, random)?;
+        run.until(FORM_LIMIT, "all nodes run", Cluster::is_complete)
+            .and_then(|()| run.check_aside("gateway", judge::run(run.cluster.steady.clone())))
+            .map_err(|wrong| format!("in the restored store, {wrong}"))?;
+        original.oracle.saw(if rescue == Rescue::Backup { "backup restored" } else { "salvage restored" });
+        if run.cluster.oracle.counts().contains_key("version expired") {
+            original.oracle.saw("restored version expired once resumed");
+        }
         Ok(())
     }
 

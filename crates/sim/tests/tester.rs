@@ -51,6 +51,11 @@ fn a_store_that_stays_in_the_future_is_found() {
 }
 
 #[test]
+fn lifecycle_rules_that_run_right_after_a_restore_are_found() {
+    found("expire-restored", "0..200", "was removed before anything was resumed");
+}
+
+#[test]
 fn reads_that_skip_the_leader_are_found() {
     found(
         "stale-reads",

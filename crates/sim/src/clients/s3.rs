@@ -1,11 +1,10 @@
 //! Signed requests to the real service of a gateway. Only the connection is left out.
 
 use super::content::{HEADER, bytes};
-use crate::world::clock::SimClock;
 use crate::world::gateway::Gateway;
 use bytes::Bytes;
 use esker_checker::Value;
-use esker_client::{Body, Keys, Request};
+use esker_client::{Body, Keys, Request, Transport, TransportError};
 use esker_env::Clock;
 use esker_gateway::{LocalClient, Scheme, Visitor};
 use esker_objects::metadata::ProposeError;
@@ -16,12 +15,16 @@ use esker_s3::request::RequestHead;
 use esker_s3::times::format_amz_date;
 use esker_types::{VersionId, VersionUuid};
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, Method};
 use sha2::{Digest as _, Sha256};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::timeout;
+
+/// SSE-C needs TLS.
+const VISITOR: Visitor = Visitor { address: IpAddr::V4(Ipv4Addr::LOCALHOST), scheme: Scheme::Https };
 
 /// The keys of the first account's root.
 pub fn root_keys() -> Keys {
@@ -110,9 +113,7 @@ impl S3Client {
         let mut request = request.into_http().expect("a good request");
         self.sign(&mut request, service, payload);
         let is_read = request.method().is_safe();
-        // SSE-C needs TLS.
-        let visitor = Visitor { address: Ipv4Addr::LOCALHOST.into(), scheme: Scheme::Https };
-        let (head, body) = self.service.send_from(visitor, request).await.into_parts();
+        let (head, body) = self.service.send_from(VISITOR, request).await.into_parts();
         let (mut body, mut reply) = (Body::stream(body), Reply { headers: head.headers, body: Vec::new() });
         let broken = |message| Failure { code: "InternalError".to_owned(), message };
         while let Some(piece) = body.chunk().await.map_err(|error| broken(error.to_string()))? {
@@ -130,7 +131,7 @@ impl S3Client {
         // SDKs adapt to a server's wrong clock. Once all has healed, the true time must do.
         let now = match *self.host.go_on.borrow() {
             true => self.clock.local_now(),
-            false => SimClock::new(self.host.time.clone()).now(),
+            false => self.host.time.now(),
         };
         let value = |text: &str| HeaderValue::try_from(text).expect("a good header");
         let headers = request.headers_mut();
@@ -141,6 +142,19 @@ impl S3Client {
         let head = RequestHead::new(request.method(), request.uri(), request.headers());
         let authorization = signer.authorization(&head, now, payload).expect("a good query");
         request.headers_mut().insert("authorization", value(&authorization));
+    }
+}
+
+/// For the requests of `esker backup`, which have no bodies.
+impl Transport for S3Client {
+    fn send(
+        &self,
+        mut request: http::Request<Body>,
+    ) -> BoxFuture<'static, Result<http::Response<Body>, TransportError>> {
+        let payload = hex::encode(Sha256::digest(b""));
+        self.sign(&mut request, Service::S3, &payload);
+        let reply = self.service.send_from(VISITOR, request);
+        Box::pin(async move { Ok(reply.await.map(Body::stream)) })
     }
 }
 

@@ -50,7 +50,8 @@ impl DiskPace {
         Duration::from_micros(random.below(max + 1))
     }
 
-    fn set(&self, max: Duration) {
+    /// From now on jobs take up to so long.
+    pub fn set(&self, max: Duration) {
         self.0.set(max);
     }
 }

@@ -59,7 +59,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     groups_settle().await?;
     groups::check_buckets(reach, end.scale).await?;
     if end.scale.features.lifecycle {
-        eventually(EXPIRY_LIMIT, PAUSE, async || expiry::unexpired(&reach.session).await).await?;
+        versions_expire(&reach.session).await?;
     }
     if end.scale.versioning == Versioning::Kept {
         removals_are_remembered(&reach.session).await?;
@@ -151,6 +151,10 @@ pub(crate) async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result
     }
 }
 
+pub(crate) async fn versions_expire(session: &Session) -> Result<(), String> {
+    eventually(EXPIRY_LIMIT, PAUSE, async || expiry::unexpired(session).await).await
+}
+
 /// During the trouble a full disk excuses a removal without a trace; now nothing does.
 async fn removals_are_remembered(session: &Session) -> Result<(), String> {
     let begin = Instant::now();
@@ -234,9 +238,17 @@ async fn nothing_is_missing(reach: &Reach, end: &End<'_>) -> Result<BTreeMap<Blo
             session.get(&key, None, Portion::Any).await.map_err(|error| format!("{key}: {error:?}"))?;
         end.oracle.end(ticket, Told::Read(found), end.nanos());
     }
+    all_are_readable(reach, end.scale.features.buckets()).await
+}
+
+/// Reads every version of these buckets, and looks for all its replicas or shards. Returns the blobs.
+pub(crate) async fn all_are_readable(
+    reach: &Reach,
+    buckets: impl Iterator<Item = &'static str>,
+) -> Result<BTreeMap<BlobId, u64>, String> {
     let mut blobs = BTreeMap::new();
-    for name in end.scale.features.buckets() {
-        let session = &session.in_bucket(name);
+    for name in buckets {
+        let session = &reach.session.in_bucket(name);
         let versions = session.versions().await.map_err(text)?;
         let reads = futures::stream::iter(&versions).map(|version| read(session, version));
         blobs.extend(reads.buffered(READERS).try_concat().await?);

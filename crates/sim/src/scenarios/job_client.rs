@@ -39,14 +39,14 @@ pub(super) fn root(objects: &Objects) -> Sender<'_> {
 }
 
 /// The API for the jobs of one bucket.
-pub(super) struct JobClient<'a> {
+pub(crate) struct JobClient<'a> {
     host: &'a Gateway,
     session: &'a Session,
     api: UserJobs,
 }
 
 impl<'a> JobClient<'a> {
-    pub(super) fn new(host: &'a Gateway, session: &'a Session) -> JobClient<'a> {
+    pub(crate) fn new(host: &'a Gateway, session: &'a Session) -> JobClient<'a> {
         // The runner is stopped from the start, so that jobs are left to the gateways that fail.
         let stopped = CancellationToken::new();
         stopped.cancel();
@@ -138,6 +138,11 @@ impl<'a> JobClient<'a> {
         }
     }
 
+    /// Tries once to resume a job.
+    pub(crate) async fn resume(&self, id: &str) -> Result<(), S3Error> {
+        self.call(Method::POST, &format!("action=resume&id={id}")).await.map(drop)
+    }
+
     /// Resumes the jobs of a kind that have paused themselves, as they do when a disk is full or fails. Returns how many jobs of
     /// that kind have not ended.
     pub(super) async fn resume_paused(&self, kind: &str) -> Result<usize, S3Error> {
@@ -145,7 +150,7 @@ impl<'a> JobClient<'a> {
         let JobPage { mut jobs, .. } = serde_json::from_str(&reply).expect("the API replies with a page");
         jobs.retain(|job| job.kind == kind);
         for Job { id, reason, .. } in jobs.iter().filter(|job| job.state == JobStatus::Paused) {
-            let resumed = self.call(Method::POST, &format!("action=resume&id={id}")).await.map(drop);
+            let resumed = self.resume(id).await;
             self.host.note(format_args!("{id} is resumed after {reason:?}: {resumed:?}"));
             self.host.oracle.saw("job resumed");
         }

@@ -12,11 +12,12 @@ pub mod expiry;
 pub mod feed;
 pub mod groups;
 pub mod import;
-mod job_client;
+pub(crate) mod job_client;
 pub mod mirror;
 pub mod snapshots;
 pub mod undo;
 
+use crate::rescue::{Rescue, backup};
 use crate::tenants::admin;
 use crate::world::gateway::{Gateway, Phase, Reach};
 use esker_env::Random as _;
@@ -46,6 +47,7 @@ pub async fn run(host: &Gateway, Reach { session, s3, .. }: &Reach) {
         features.mirror.then(|| mirror::run(host, session).boxed_local()),
         features.grouping.map(|grouping| groups::run(host, session, grouping).boxed_local()),
         (features.namesakes || features.revocations).then(|| admin::run(s3, session).boxed_local()),
+        (features.rescue == Some(Rescue::Backup)).then(|| backup::run(s3, session).boxed_local()),
     ];
     join_all(scenarios.into_iter().flatten()).await;
     host.enter(Phase::Done);

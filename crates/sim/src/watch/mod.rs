@@ -62,6 +62,11 @@ impl Watch {
         self.lock().machines.push(machine);
     }
 
+    /// All machines.
+    pub fn machines(&self) -> Vec<Arc<Machine>> {
+        self.lock().machines.clone()
+    }
+
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

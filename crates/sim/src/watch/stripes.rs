@@ -121,6 +121,19 @@ impl Watch {
         in_use.map(|(_, stripe)| stripe.clone()).collect()
     }
 
+    /// Takes the shards that a restore has named for stored, since it wrote them before any node ran.
+    ///
+    /// # Errors
+    /// A row is corrupt.
+    pub fn adopt_stripes(&self) -> Result<(), String> {
+        let state = &mut *self.lock();
+        state.known.update(&state.machines).map_err(|error| error.to_string())?;
+        for shard in state.known.stripes().flat_map(|(_, stripe)| &stripe.shards) {
+            state.stripes.note_stored(shard.node, shard.data);
+        }
+        Ok(())
+    }
+
     /// A bit of a shard was flipped.
     pub fn note_rotten(&self, shard: DataId) {
         self.lock().stripes.rotten.insert(shard);

@@ -9,23 +9,37 @@ use std::time::Duration;
 /// When every simulation begins: 2026-01-02, in microseconds.
 const BEGIN_MICROS: u64 = 1_767_323_045_000_000;
 
-/// How much time has passed in the simulation, in microseconds. Clones are the same.
+/// How much time has passed in the simulation. Clones are the same.
 #[derive(Clone, Debug, Default)]
-pub struct SimTime(Arc<AtomicU64>);
+pub struct SimTime {
+    micros: Arc<AtomicU64>,
+    /// How much later than usual it began.
+    delay: Duration,
+}
 
 impl SimTime {
+    /// The time of another simulation, which begins so long after this moment.
+    pub fn after(&self, pause: Duration) -> SimTime {
+        SimTime { micros: Arc::default(), delay: self.delay + self.elapsed() + pause }
+    }
+
+    /// The true time.
+    pub fn now(&self) -> Timestamp {
+        Timestamp(BEGIN_MICROS + u64::try_from((self.delay + self.elapsed()).as_micros()).unwrap_or(u64::MAX))
+    }
+
     /// How much time has passed.
     pub fn elapsed(&self) -> Duration {
         // What a host sees within a step is finer; between the steps there is no host.
         if let Some(now) = turmoil::sim_elapsed() {
             self.reach(now);
         }
-        Duration::from_micros(self.0.load(Ordering::Relaxed))
+        Duration::from_micros(self.micros.load(Ordering::Relaxed))
     }
 
     /// So much time has passed.
     pub fn reach(&self, now: Duration) {
-        self.0.fetch_max(u64::try_from(now.as_micros()).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.micros.fetch_max(u64::try_from(now.as_micros()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 }
 
@@ -51,8 +65,7 @@ impl SimClock {
 
 impl Clock for SimClock {
     fn now(&self) -> Timestamp {
-        let right = BEGIN_MICROS + u64::try_from(self.time.elapsed().as_micros()).unwrap_or(u64::MAX);
-        Timestamp(right.saturating_add_signed(self.offset.load(Ordering::Relaxed)))
+        Timestamp(self.time.now().0.saturating_add_signed(self.offset.load(Ordering::Relaxed)))
     }
 
     fn monotonic(&self) -> Duration {

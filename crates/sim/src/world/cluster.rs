@@ -9,6 +9,7 @@ use super::plan::{Plan, Scale};
 use crate::invariants::MachineRows;
 use crate::mutants::Mutant;
 use crate::oracle::Oracle;
+use crate::rescue::Vault;
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::ModelSource;
@@ -28,6 +29,8 @@ use turmoil::Sim;
 
 /// How much time passes in a step. Half of what a run costs is the number of its steps.
 const TICK: Duration = Duration::from_millis(2);
+/// Between a cluster and its successor: long enough for everything to be due, and too short to be taken for a wrong clock.
+const DOWNTIME: Duration = Duration::from_secs(3 * 3600);
 /// Segments that wait for a stream's reader.
 const TCP_SEGMENTS: usize = 4096;
 
@@ -62,7 +65,22 @@ pub struct Cluster {
 impl Cluster {
     /// Switches all machines on. They form a cluster as peers, or the first one founds it and the others join.
     pub fn start(seed: u64, scale: Scale, mutant: Option<Mutant>, random: &SeededRandom) -> Cluster {
-        let (time, trace, oracle) = (SimTime::default(), Trace::default(), Oracle::default());
+        Cluster::start_after(Default::default(), seed, scale, mutant, random)
+    }
+
+    /// Other machines on another network, some hours later. Their processes start with the first step.
+    pub fn successor(&self, random: &SeededRandom) -> Cluster {
+        let past = (self.time.after(DOWNTIME), self.trace.clone(), self.oracle.successor());
+        Cluster::start_after(past, random.u64(), self.scale.restored(random), self.plan.mutant, random)
+    }
+
+    fn start_after(
+        (time, trace, oracle): (SimTime, Trace, Oracle),
+        seed: u64,
+        scale: Scale,
+        mutant: Option<Mutant>,
+        random: &SeededRandom,
+    ) -> Cluster {
         let machines: Vec<Arc<Machine>> = (0..scale.machines).map(|at| machine(at, &time, random)).collect();
         let watch = Arc::new(Watch::new(oracle.clone(), scale.features.hardship()));
         machines.iter().for_each(|machine| watch.add(machine.clone()));
@@ -88,6 +106,7 @@ impl Cluster {
             feeds: FeedLogs::default(),
             tenants: Tenants::default(),
             deliveries: Arc::new(Deliveries::new(seed)),
+            vault: Vault::default(),
             large_upload: scale.features.large_upload.into(),
         });
         let (go_on, goes_on) = watch::channel(true);
@@ -275,7 +294,8 @@ impl Cluster {
         MachineRows::newest(&self.machines, GroupId::DIRECTORY)?.ask(&GetTopology { newer_than: 0 }).ok()?
     }
 
-    fn tell_members(&self) {
+    /// Tells gateways which nodes the machines have now.
+    pub fn tell_members(&self) {
         let now = self.machines.iter().map(|machine| (machine.node(), machine.address()));
         self.members.send_replace(now.collect());
     }

@@ -9,6 +9,7 @@ use crate::clients::{BUCKET, Session, Work, work};
 use crate::faults::{Ambush, SlowBodies, Stalls};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
+use crate::rescue::backup::AnyNode;
 use crate::scenarios::delivery::Webhook;
 use crate::scenarios::{encryption, feed, groups};
 use crate::tenants::visitor;
@@ -229,7 +230,7 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         clock,
         random,
         probe: Arc::new(Unprobed),
-        control: None,
+        control: Some(Arc::new(AnyNode(gateway.clone()))),
         client_requests: Arc::default(),
     };
     let service = esker_gateway::Gateway::new(components, settings(&gateway.plan));

@@ -9,10 +9,12 @@ use esker_env::{Permissions, Random, SeededRandom, SimDisk, write_atomically};
 use esker_metadata::MetadataHandle;
 use esker_node::identity_key;
 use esker_node::settings::Beginning;
+use esker_rpc::AdminApi;
 use esker_storage::DataDir;
 use esker_types::NodeId;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use tokio::runtime::Handle;
 
 /// Where a machine keeps its data.
 pub const DIR: &str = "/data";
@@ -42,6 +44,7 @@ struct MachineState {
     engine: SimEngine,
     node: NodeId,
     process: Option<MetadataHandle>,
+    control: Option<(Handle, Weak<dyn AdminApi>)>,
     health: Health,
 }
 
@@ -135,6 +138,16 @@ impl Machine {
         self.lock().process = Some(process);
     }
 
+    /// Its node has started, on the current runtime.
+    pub fn serves(&self, control: &Arc<dyn AdminApi>) {
+        self.lock().control = Some((Handle::current(), Arc::downgrade(control)));
+    }
+
+    /// What its node offers a gateway in the same process, and the runtime that such calls belong on.
+    pub fn control(&self) -> Option<(Handle, Arc<dyn AdminApi>)> {
+        self.lock().control.clone().and_then(|(runtime, control)| Some((runtime, control.upgrade()?)))
+    }
+
     /// Its disk stops to work as it should.
     pub fn falls_ill(&self, illness: &Illness) {
         let mut parts = self.lock();
@@ -177,6 +190,31 @@ impl Machine {
         parts.engine = parts.engine.power_cut(&self.random);
     }
 
+    /// Another machine, with what a power cut would leave of this one.
+    pub fn after_power_cut(&self, random: &SeededRandom) -> Machine {
+        let mut copy = Machine::new(self.at, SimTime::default(), random.fork());
+        copy.clock = self.clock.clone();
+        {
+            let mut parts = copy.lock();
+            (parts.disk, parts.engine, parts.node) = (self.disk(), self.engine(), self.node());
+        }
+        copy.lose_power();
+        copy
+    }
+
+    /// Gives it a blank disk, on which `restore` makes a node.
+    ///
+    /// # Errors
+    /// Those of `restore`, or it made none.
+    pub fn refill(&self, restore: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
+        self.lock().disk = SimDisk::seeded(self.random.u64());
+        restore()?;
+        let dir =
+            DataDir::open(&self.disk(), Path::new(DIR), &self.random).map_err(|error| error.to_string())?;
+        self.lock().node = dir.node();
+        Ok(())
+    }
+
     /// The process is killed: all that it has written stays, and what was not synced may still be lost.
     pub fn kill(&self) {
         let mut parts = self.lock();
@@ -193,7 +231,7 @@ impl Machine {
 
 impl MachineState {
     fn stop(&mut self) {
-        self.process = None;
+        (self.process, self.control) = (None, None);
         self.health = Health::Well;
     }
 
@@ -203,6 +241,13 @@ impl MachineState {
         let node = dir.expect("an empty disk takes a directory").node();
         write_atomically(&disk, &identity_key::path(Path::new(DIR)), &IDENTITY_KEY, Permissions::OwnerOnly)
             .expect("an empty disk takes a file");
-        MachineState { disk, engine: SimEngine::default(), node, process: None, health: Health::Well }
+        MachineState {
+            disk,
+            engine: SimEngine::default(),
+            node,
+            process: None,
+            control: None,
+            health: Health::Well,
+        }
     }
 }

@@ -39,20 +39,29 @@ const DISK_RESERVE_BYTES: u64 = 1 << 20;
 
 /// Runs a node until its machine stops. If the node ends by itself, its machine knows why.
 pub async fn run(machine: Arc<Machine>, plan: Arc<Plan>) -> turmoil::Result {
-    let hooks = Arc::new(SeedHooks { machine: machine.clone(), plan: plan.clone() });
+    let hooks = hooks(&machine, &plan);
     let settled_in = |cluster| plan.watch.looks_at_store(&machine, cluster);
     let report = |error| match error {
         StartError::Gone(_) | StartError::GivenUp(_) => machine.dismissed(),
         error => machine.failed(error.to_string()),
     };
     match process::start(&machine, &settings(&machine, &plan), hooks, plan.mutant, &settled_in).await {
-        Ok(started) => report(esker_node::stop::failure(&mut started.node.ends()).await),
+        Ok(started) => {
+            machine.serves(&started.node.backend().control);
+            report(esker_node::stop::failure(&mut started.node.ends()).await);
+        }
         Err(error) => report(error),
     }
     std::future::pending().await
 }
 
-fn settings(machine: &Machine, plan: &Plan) -> Settings {
+/// How the seed changes a machine's node.
+pub fn hooks(machine: &Arc<Machine>, plan: &Arc<Plan>) -> Arc<dyn Hooks> {
+    Arc::new(SeedHooks { machine: machine.clone(), plan: plan.clone() })
+}
+
+/// A machine's flags.
+pub fn settings(machine: &Machine, plan: &Plan) -> Settings {
     let is_upgraded_later = plan.scale.first_level < FormatLevel::NEWEST;
     let mut settings = Settings {
         upkeep_interval: Duration::from_secs(1),
@@ -130,6 +139,10 @@ impl Hooks for SeedHooks {
         settings.placement_groups = NonZeroU16::new(groups).expect("not zero");
         // One round of splits, also with a machine less or more.
         settings.groups_per_node = 2 * usize::from(PlacementGroup::BASE) / (scale.machines + 1);
+        if scale.is_restored {
+            // It has all placement groups from the start, and splitting them would cost more than its checks.
+            settings.groups_per_node = 1;
+        }
         settings.balance_floor_bytes = 0;
         settings.feeds = scale.features.feed.then_some(feed::TIMING);
     }

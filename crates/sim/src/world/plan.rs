@@ -5,6 +5,7 @@ use super::deal::{card, pick};
 use super::grouping::Grouping;
 use crate::clients;
 use crate::mutants::Mutant;
+use crate::rescue::{Rescue, Vault};
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
@@ -74,6 +75,8 @@ pub struct Features {
     pub namesakes: bool,
     /// Whether their users, grants and Denies come and go.
     pub revocations: bool,
+    /// How the store is saved, to be restored after the run; none if it is not.
+    pub rescue: Option<Rescue>,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
     /// Which further Raft groups there are; none if group 0 has everything.
@@ -109,6 +112,11 @@ impl Features {
             splits: is_sound && card("splits") < 4,
             namesakes: has_tenants && card("namesakes") < 7,
             revocations: has_tenants && card("revocations") < 8,
+            rescue: match card("rescue") {
+                _ if mutant.is_some_and(|mutant| mutant != Mutant::ExpireRestored) => None,
+                0 | 1 => Some(Rescue::Salvage),
+                other => (other < 4).then_some(Rescue::Backup),
+            },
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
             grouping: None,
@@ -121,6 +129,7 @@ impl Features {
         let features = Features::draw(seed, Some(mutant), &SeededRandom::new(seed));
         match mutant {
             Mutant::ExpireEarly | Mutant::ExpireNever => features.lifecycle,
+            Mutant::ExpireRestored => features.lifecycle && features.rescue.is_some(),
             Mutant::SkipUndoKeys => features.undo_keys.is_some(),
             Mutant::SkipEncryption => features.key_percent.is_some(),
             Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
@@ -199,6 +208,8 @@ pub struct Scale {
     pub first_level: FormatLevel,
     /// If that is not the newest, it is raised after so many percent of the trouble.
     pub upgrade_percent: u32,
+    /// Whether its machines begin with the backup of another run.
+    pub is_restored: bool,
     /// What else happens.
     pub features: Features,
 }
@@ -228,6 +239,7 @@ impl Scale {
             disk_delay_max: Duration::from_millis(pick(&[0, 1, 5])),
             first_level: first_level(random),
             upgrade_percent: u32::try_from(10 + random.below(70)).unwrap_or(0),
+            is_restored: false,
             features: Features::draw(seed, mutant, random),
         };
         if scale.features.splits {
@@ -270,6 +282,18 @@ impl Scale {
         scale
     }
 
+    /// That of the cluster into which this one is restored. It has another size, and no hardship.
+    pub fn restored(&self, random: &SeededRandom) -> Scale {
+        let coding = self.features.coding.clone().map(|coding| Coding { hardship: None, ..coding });
+        Scale {
+            machines: pick(random, if coding.is_some() { &[1, 4, 4] } else { &[1, 3, 4] }),
+            first_level: FormatLevel::NEWEST,
+            is_restored: true,
+            features: Features { coding, ..self.features.clone() },
+            ..self.clone()
+        }
+    }
+
     /// Whether further groups open before any bucket is created. After an upgrade, the clients' bucket stays in group 0.
     pub fn begins_with_groups(&self) -> bool {
         self.features.grouping.is_some() && self.first_level >= FormatLevel::Five
@@ -306,6 +330,8 @@ pub struct Plan {
     pub tenants: Tenants,
     /// What has reached the targets of notifications.
     pub deliveries: Arc<Deliveries>,
+    /// What was saved of the store.
+    pub vault: Vault,
     /// Whether the large upload is still to come.
     pub large_upload: AtomicBool,
 }
@@ -349,7 +375,14 @@ mod tests {
                 it.coding.is_some(),
                 it.grouping.is_some(),
             ];
-            [jobs, data, [it.feed, it.delivery, it.snapshots, it.namesakes, it.revocations]].concat()
+            let operations = [it.rescue.is_some()];
+            [
+                &jobs[..],
+                &data,
+                &operations,
+                &[it.feed, it.delivery, it.snapshots, it.namesakes, it.revocations],
+            ]
+            .concat()
         };
         let seeds: Vec<Vec<bool>> = (0..200).map(features).collect();
         for one in 0..seeds[0].len() {

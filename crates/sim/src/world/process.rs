@@ -41,6 +41,18 @@ pub fn shrink_segments(options: &mut StorageOptions) {
     options.delete_reserve_bytes = 64 << 10;
 }
 
+/// What a process finds on the machine.
+pub fn world(machine: &Machine, hooks: Arc<dyn Hooks>) -> World {
+    World {
+        disk: Arc::new(machine.disk()),
+        clock: machine.clock.clone(),
+        random: Arc::new(machine.random()),
+        engine: Some(Arc::new(machine.engine())),
+        hooks,
+        ..World::real()
+    }
+}
+
 /// Takes the steps that `esker server` takes. `settled_in` learns the cluster before the roles start.
 ///
 /// # Errors
@@ -52,14 +64,7 @@ pub async fn start(
     mutant: Option<Mutant>,
     settled_in: &dyn Fn(ClusterId),
 ) -> Result<StartedNode, StartError> {
-    let world = World {
-        disk: Arc::new(machine.disk()),
-        clock: machine.clock.clone(),
-        random: Arc::new(machine.random()),
-        engine: Some(Arc::new(machine.engine())),
-        hooks,
-        ..World::real()
-    };
+    let world = world(machine, hooks);
     let (accepted, listener) = net::listener(machine.traffic.clone());
     let is_deaf = mutant == Some(Mutant::DeafFounder) && settings.cluster.seeds().is_empty();
     let mut listener = Some(listener);

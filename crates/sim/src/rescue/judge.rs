@@ -1,0 +1,72 @@
+//! A restored store serves all that it was given, and neither removes nor sends anything until its operator says so.
+
+use super::contents::Contents;
+use crate::liveness::{self, text};
+use crate::oracle::Oracle;
+use crate::scenarios::expiry;
+use crate::scenarios::job_client::JobClient;
+use crate::world::gateway::{Gateway, job_components, reach};
+use async_trait::async_trait;
+use esker_client::Client;
+use esker_client::api::import::ImportRequest;
+use esker_client::source::SourceError;
+use esker_jobs::{ImportSource, Jobs, Sink, SinkError, Sinks, Sources, Target, UserJobComponents};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+/// Several days of lifecycle rules, and several searches for jobs.
+const UNATTENDED: Duration = Duration::from_secs(6);
+
+/// Runs the store's only gateway, with its jobs.
+///
+/// # Errors
+/// What does not hold.
+pub async fn run(host: Arc<Gateway>) -> Result<(), String> {
+    let (reach, outside) = (reach(&host).map_err(text)?, Arc::new(Outside(host.oracle.clone())));
+    let (session, restored) = (&reach.session, host.plan.vault.state().covered.clone());
+    let components =
+        UserJobComponents { sources: outside.clone(), sinks: outside, ..job_components(&host, session) };
+    Jobs::new(&CancellationToken::new()).start_for_users(components);
+    liveness::writes_succeed(session, &host.oracle).await?;
+    sleep(UNATTENDED).await;
+    if let Some(version) = restored.missing_in(&Contents::of(&host.plan)?) {
+        return Err(format!("{version} was removed before anything was resumed"));
+    }
+    let buckets = host.plan.scale.features.buckets().filter(|bucket| restored.has_versions_in(bucket));
+    liveness::all_are_readable(&reach, buckets).await?;
+    if restored.has_versions_in(expiry::BUCKET) {
+        JobClient::new(&host, session).resume("lifecycle").await.map_err(text)?;
+        liveness::versions_expire(session).await?;
+    }
+    Ok(())
+}
+
+/// The original's targets and sources, which a rehearsal of a restore must leave alone.
+struct Outside(Oracle);
+
+impl Outside {
+    fn called(&self, whom: &str) -> SinkError {
+        self.0.wrong(format!("{whom} was called before anything was resumed"));
+        SinkError("it belongs to the original".to_owned())
+    }
+}
+
+impl Sinks for Outside {
+    fn open(&self, target: &Target) -> Result<Arc<dyn Sink>, SinkError> {
+        Err(self.called(&target.url))
+    }
+
+    fn open_store(&self, target: &Target) -> Result<Client, SinkError> {
+        Err(self.called(&target.url))
+    }
+}
+
+#[async_trait]
+impl Sources for Outside {
+    async fn open(&self, _: &ImportRequest, bucket: &str) -> Result<ImportSource, SourceError> {
+        self.called(&format!("the source of {bucket}"));
+        std::future::pending().await
+    }
+}
