@@ -1,7 +1,7 @@
 //! One run: a seed, from nothing to a verdict.
 
 use crate::determinism;
-use crate::faults::{DiskPace, Trouble, below, clock_jump, forming};
+use crate::faults::{DiskPace, Trouble, below, forming};
 use crate::invariants::{EqualStates, Invariants};
 use crate::liveness::{self, End};
 use crate::mutants::Mutant;
@@ -27,6 +27,8 @@ const FORM_LIMIT: Duration = Duration::from_secs(60);
 /// Clients go on for so long after the last fault, and have so long to end.
 const CALM: Duration = Duration::from_secs(3);
 const END_LIMIT: Duration = Duration::from_secs(90);
+/// Once all clocks are right, the store notices that within this time.
+const RETURN_LIMIT: Duration = Duration::from_secs(40);
 /// A silent node's shards are rebuilt, and the node is given up, within this time.
 const LOST_LIMIT: Duration = Duration::from_secs(150);
 /// So often an operator looks for nodes that were given up.
@@ -74,10 +76,7 @@ pub fn run(seed: u64, mutant: Option<Mutant>, groups: Option<NonZeroU16>) -> Rep
     let (delays, of_disks) = (random.fork(), pace.clone());
     let _one = OneThread::begin(move || of_disks.next(&delays));
     let mut run = Run::new(Cluster::start(seed, scale.clone(), mutant, &random.fork()), seed);
-    let verdict = run
-        .all(&random, pace.clone())
-        .and_then(|()| run.restore(&pace))
-        .and_then(|()| if clock_jump::is_in(seed) { run.jump_clocks() } else { Ok(()) });
+    let verdict = run.all(&random, pace.clone()).and_then(|()| run.restore(&pace));
     let cluster = &run.cluster;
     cluster.note(format_args!("verdict: {verdict:?}"));
     Report {
@@ -134,6 +133,7 @@ impl Run {
         self.replace_due = has_silence.then(|| self.cluster.elapsed());
         self.pass(CALM)?;
         self.cluster.end_clients();
+        self.until(RETURN_LIMIT, "no group is in the future", Cluster::is_in_the_present)?;
         if random.chance(2, 3) && trouble.can_spare_a_disk(&self.cluster) {
             self.replace_node(random)?;
         }
@@ -264,13 +264,6 @@ impl Run {
             };
             liveness::check(&reach, &end).await
         })
-    }
-
-    fn jump_clocks(&mut self) -> Result<(), String> {
-        self.check_aside(
-            "time-server",
-            clock_jump::run(self.cluster.steady.clone(), self.cluster.machines.clone()),
-        )
     }
 
     /// Runs a check on a machine of its own, and waits for its verdict.

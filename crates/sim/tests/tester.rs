@@ -46,8 +46,8 @@ fn a_replaced_first_node_that_founds_a_second_store_is_found() {
 
 #[test]
 #[ignore = "only with --long: each mutant takes several seeds"]
-fn a_store_that_stays_in_the_future_is_found() {
-    found("trust-clocks", "0..28", "is in the future");
+fn a_store_that_believes_a_jump_of_its_clocks_is_found() {
+    found("trust-clocks", "0..200", "is in the future|although it is due at|although it was written with");
 }
 
 #[test]

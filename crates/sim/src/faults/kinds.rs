@@ -26,6 +26,8 @@ pub enum Fault {
     SlowDisks(Duration),
     /// A machine's clock is wrong by so many milliseconds.
     Clock(usize, i64),
+    /// All machines' clocks are so many days ahead, as with a bad time server.
+    Jump(u64),
 }
 
 /// What is wrong with a link.
@@ -41,6 +43,9 @@ pub enum Harm {
 
 /// The next fault.
 pub fn draw(random: &SeededRandom, cluster: &Cluster) -> Fault {
+    if cluster.scale.features.clock_jumps && cluster.detects_jumps() && random.chance(1, 5) {
+        return Fault::Jump(if random.chance(1, 3) { 3 } else { 730 });
+    }
     let machine = below(random, cluster.machines.len());
     match random.below(24) {
         0..3 => Fault::Crash(machine, End::PowerLoss),

@@ -1,7 +1,6 @@
 //! What goes wrong: chosen by the seed, one fault after the other, several at a time, each of which ends.
 
 mod ambush;
-pub mod clock_jump;
 mod disks;
 pub mod forming;
 mod kinds;
@@ -16,9 +15,11 @@ pub use kinds::{Fault, Harm, draw};
 pub use slow_bodies::SlowBodies;
 pub use stalls::Stalls;
 
+use crate::world::clock::DAY_MILLIS;
 use crate::world::coding::{Absence, Coding, Hardship};
 use crate::world::{COPIES, Cluster, End};
 use esker_env::{Random as _, SeededRandom};
+use esker_index::command::Command;
 use esker_rpc::AdminRequest;
 use std::cell::Cell;
 use std::rc::Rc;
@@ -173,6 +174,7 @@ impl Trouble {
                 at == other
             }
             (Fault::Clock(at, _), Fault::Clock(other, _)) => at == other,
+            (Fault::Clock(..) | Fault::Jump(_), Fault::Clock(..) | Fault::Jump(_)) => true,
             (fault, other) => std::mem::discriminant(fault) == std::mem::discriminant(other),
         };
         if self.current.iter().any(|(_, other)| same(other)) {
@@ -204,7 +206,15 @@ impl Trouble {
             Fault::Crash(at, end) => cluster.crash(*at, *end),
             Fault::Gateway(at) => cluster.bounce_gateway(*at),
             Fault::Drain(at) => cluster.order(AdminRequest::Drain(cluster.machines[*at].node())),
-            Fault::Join => cluster.join(),
+            Fault::Join => {
+                cluster.join();
+                // The new machine has the same time server.
+                if let Some((_, jump)) =
+                    self.current.iter().find(|(_, fault)| matches!(fault, Fault::Jump(_)))
+                {
+                    self.begin(cluster, jump);
+                }
+            }
             Fault::Disk(at, illness) => {
                 if illness.is_full() {
                     cluster.oracle.saw(DISK_FULL);
@@ -222,7 +232,16 @@ impl Trouble {
             }
             Fault::SlowNetwork(max) => cluster.network().set_max_message_latency(*max),
             Fault::SlowDisks(max) => self.pace.set(*max),
-            Fault::Clock(at, millis) => cluster.machines[*at].clock.shift_to(*millis),
+            Fault::Clock(at, millis) => {
+                cluster.time.excuse_lead(u64::try_from(*millis).unwrap_or(0));
+                cluster.machines[*at].clock.shift_to(*millis);
+            }
+            Fault::Jump(days) => {
+                cluster
+                    .machines
+                    .iter()
+                    .for_each(|machine| machine.clock.shift_to((days * DAY_MILLIS).cast_signed()));
+            }
         }
     }
 
@@ -249,6 +268,14 @@ impl Trouble {
             Fault::SlowNetwork(_) => cluster.network().set_max_message_latency(scale.latency_max),
             Fault::SlowDisks(_) => self.pace.set(scale.disk_delay_max),
             Fault::Clock(at, _) => cluster.machines[*at].clock.shift_to(0),
+            Fault::Jump(_) => {
+                if !cluster.is_in_the_present() {
+                    cluster.oracle.saw("store followed a clock jump");
+                }
+                // A group returns to a time at which the deadlines of all earlier commands have passed.
+                cluster.time.excuse_lead(Command::LIFETIME_MILLIS_MAX);
+                cluster.machines.iter().for_each(|machine| machine.clock.shift_to(0));
+            }
         }
     }
 }

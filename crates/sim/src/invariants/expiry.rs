@@ -1,4 +1,4 @@
-//! Lifecycle rules remove no version that is current, locked, or not yet due.
+//! No version goes that is current, locked, or not yet due: neither by the true time, nor by its group's.
 //!
 //! The dates are computed here and not by the product's calendar, and locks are those that the client asked for.
 
@@ -7,6 +7,7 @@ use crate::clients::content::value_of;
 use crate::oracle::Oracle;
 use crate::scenarios::expiry::{BUCKET, DAY_SECONDS};
 use crate::world::Cluster;
+use bytes::Bytes;
 use esker_index::query::VersionEntry;
 use esker_types::{LegalHold, Sequence, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The past of the bucket that has rules.
 #[derive(Debug, Default)]
 pub struct Expiry {
-    /// The group's time at the last look.
+    /// The last applied entry at the last look.
+    applied: Bytes,
+    /// The latest time by which a version may have been removed until then.
     time: Timestamp,
     /// Every version that it ever had.
     seen: BTreeMap<Sequence, VersionEntry>,
@@ -30,9 +33,12 @@ impl Expiry {
     pub fn look(&mut self, cluster: &Cluster) -> Result<(), String> {
         // Rows go back in time when the machine with the newest ones loses power.
         let newest = MachineRows::of_bucket(&cluster.machines, BUCKET)?;
-        let Some((bucket, rows)) = newest.filter(|(_, rows)| rows.time() > self.time) else { return Ok(()) };
+        let Some((bucket, rows)) = newest.filter(|(_, rows)| rows.applied > self.applied) else {
+            return Ok(());
+        };
         let Some(versions) = rows.versions(bucket)? else { return Ok(()) };
-        self.time = rows.time();
+        self.time = self.time.max(rows.time().min(cluster.time.latest_believable()));
+        self.applied = rows.applied;
         let before = std::mem::replace(&mut self.present, versions.iter().map(|it| it.sequence).collect());
         self.seen.extend(versions.into_iter().map(|version| (version.sequence, version)));
         before.difference(&self.present).try_for_each(|gone| self.judge(&self.seen[gone], &cluster.oracle))
@@ -67,6 +73,10 @@ impl Expiry {
     pub fn count_held(&self, oracle: &Oracle) {
         let overdue =
             |sequence: &&Sequence| self.due(&self.seen[*sequence]).is_some_and(|due| due < self.time);
-        self.present.iter().filter(overdue).for_each(|_| oracle.saw("version kept by a legal hold"));
+        for object in self.present.iter().filter(overdue).filter_map(|held| self.seen[held].record.object()) {
+            if object.lock.legal_hold == Some(LegalHold::On) {
+                oracle.saw("version kept by a legal hold");
+            }
+        }
     }
 }

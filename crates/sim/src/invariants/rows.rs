@@ -22,7 +22,7 @@ pub struct MachineRows {
     rows: StoredRows,
     /// How many snapshots the replica has received, as the name of its keyspace says.
     pub snapshots: u64,
-    /// The last applied entry, in the machine's own encoding.
+    /// The last applied entry, in an encoding that sorts like the log. The group's time does not, since it can be set back.
     pub applied: Bytes,
 }
 
@@ -45,7 +45,10 @@ impl MachineRows {
 
     /// The rows of the machine that has applied the most.
     pub fn newest(machines: &[Arc<Machine>], group: GroupId) -> Option<MachineRows> {
-        machines.iter().filter_map(|machine| MachineRows::of(machine, group)).max_by_key(MachineRows::time)
+        machines
+            .iter()
+            .filter_map(|machine| MachineRows::of(machine, group))
+            .max_by_key(|rows| rows.applied.clone())
     }
 
     /// The groups for which any machine has a keyspace, whatever group 0 says of them.

@@ -59,7 +59,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     groups_settle().await?;
     groups::check_buckets(reach, end.scale).await?;
     if end.scale.features.lifecycle {
-        versions_expire(&reach.session).await?;
+        versions_expire(&reach.session, end.time).await?;
     }
     if end.scale.versioning == Versioning::Kept {
         removals_are_remembered(&reach.session).await?;
@@ -85,7 +85,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     let blobs = nothing_is_missing(reach, end).await?;
     if let Some(coding) = &end.scale.features.coding {
         stripes::rot_is_repaired(reach, &blobs, end.watch).await?;
-        stripes::run_ends(reach, &blobs).await?;
+        stripes::run_ends(reach, &blobs, end.time).await?;
         if coding.drains {
             stripes::drain_ends(reach, end.operator).await?;
             groups_settle().await?;
@@ -151,8 +151,9 @@ pub(crate) async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result
     }
 }
 
-pub(crate) async fn versions_expire(session: &Session) -> Result<(), String> {
-    eventually(EXPIRY_LIMIT, PAUSE, async || expiry::unexpired(session).await).await
+pub(crate) async fn versions_expire(session: &Session, time: &SimTime) -> Result<(), String> {
+    eventually(EXPIRY_LIMIT, PAUSE, async || expiry::unexpired(session, time).await).await?;
+    expiry::retentions_hold(session, time).await
 }
 
 /// During the trouble a full disk excuses a removal without a trace; now nothing does.

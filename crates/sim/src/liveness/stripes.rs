@@ -2,6 +2,7 @@
 
 use super::{PAUSE, REST_LIMIT, eventually, text};
 use crate::watch::Watch;
+use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
 use crate::world::operator::Operator;
 use esker_cluster::stripe::{layout_of, read_shard, stripe_of};
@@ -101,7 +102,11 @@ pub(super) async fn rot_is_repaired(
 }
 
 /// Starts an `erasure run`, and waits until each blob has the code that its length allows (erasure 3, 19, 20).
-pub(super) async fn run_ends(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
+pub(super) async fn run_ends(
+    reach: &Reach,
+    blobs: &BTreeMap<BlobId, u64>,
+    time: &SimTime,
+) -> Result<(), String> {
     let run_at = Some(reach.session.objects.now());
     propose(reach, SetErasure { run_at, ..SetErasure::default() }.into()).await?;
     eventually(REST_LIMIT, 4 * PAUSE, async || {
@@ -110,7 +115,9 @@ pub(super) async fn run_ends(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Re
         let mut codes = blobs
             .iter()
             .map(|(blob, length)| (blob, code.for_length(*length), rows.get(blob).map(|stripe| stripe.code)));
-        let behind = codes.find(|(_, wanted, found)| wanted != found);
+        // Background coding waits for the date of data that was written during a jump (`docs/clocks.md`).
+        let waits = |blob: &BlobId| time.is_far_ahead(Timestamp::from_millis(blob.data.millis()));
+        let behind = codes.find(|(blob, wanted, found)| wanted != found && !(found.is_none() && waits(blob)));
         Ok(behind.map(|(blob, wanted, found)| format!("{blob:?} has the code {found:?}, not {wanted:?}")))
     })
     .await

@@ -38,7 +38,7 @@ pub async fn run(host: Arc<Gateway>) -> Result<(), String> {
     liveness::all_are_readable(&reach, buckets).await?;
     if restored.has_versions_in(expiry::BUCKET) {
         JobClient::new(&host, session).resume("lifecycle").await.map_err(text)?;
-        liveness::versions_expire(session).await?;
+        liveness::versions_expire(session, &host.time).await?;
     }
     Ok(())
 }

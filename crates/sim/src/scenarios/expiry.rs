@@ -1,9 +1,11 @@
 //! A bucket whose noncurrent versions expire after a day, and some of whose versions are locked.
 //!
-//! Nothing but the rule removes a version here. [`Expiry`](crate::invariants::Expiry) checks each removal.
+//! Nothing but the rule may remove a version here. [`Expiry`](crate::invariants::Expiry) checks each removal.
 
 use super::CLIENT;
+use crate::clients::content::value_of;
 use crate::clients::{Session, WriteOptions, key};
+use crate::world::clock::{DAY_MILLIS, SimTime};
 use crate::world::gateway::{Gateway, await_level};
 use esker_env::{Random as _, SeededRandom};
 use esker_index::query::VersionEntry;
@@ -46,7 +48,7 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
             let deleted = session.delete(&key, None, &options).await;
             host.note(format_args!("{BUCKET}: {key} is deleted: {deleted:?}"));
         } else {
-            let (value, lock) = (session.new_value(VALUE_BYTES_MAX), draw_lock(random, last_written));
+            let (value, lock) = (session.new_value(VALUE_BYTES_MAX), draw_lock(host, last_written));
             host.oracle.locked(value, lock);
             let written = session.put(&key, value, &WriteOptions { lock, ..options }).await;
             let date = written.map(|written| written.last_modified);
@@ -57,13 +59,21 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     }
 }
 
-fn draw_lock(random: &SeededRandom, now: Option<Timestamp>) -> VersionLock {
+fn draw_lock(host: &Gateway, now: Option<Timestamp>) -> VersionLock {
+    let random = &host.random;
     let retention =
         |mode| now.map(|now| Retention { mode, until: now.plus_millis(within(random, RETENTION_MILLIS)) });
     match random.below(8) {
         0 => VersionLock { retention: None, legal_hold: Some(LegalHold::On) },
         1 => VersionLock { retention: retention(RetentionMode::Compliance), legal_hold: None },
         2 => VersionLock { retention: retention(RetentionMode::Governance), legal_hold: None },
+        3..6 if host.plan.scale.features.clock_jumps => {
+            let until = host.time.now().plus_millis(365 * DAY_MILLIS);
+            VersionLock {
+                retention: Some(Retention { mode: RetentionMode::Compliance, until }),
+                legal_hold: None,
+            }
+        }
         _ => VersionLock::default(),
     }
 }
@@ -72,15 +82,47 @@ fn within(random: &SeededRandom, range: std::ops::Range<u64>) -> u64 {
     range.start + random.below(range.end - range.start)
 }
 
-/// A version that the rule has yet to remove, if there is one. In the end only current and held versions are left.
+/// A version that the rule has yet to remove, if there is one. In the end only current and locked versions are left, and those
+/// that were replaced at a future date (`docs/clocks.md`).
 ///
 /// # Errors
 /// The bucket can't be listed.
-pub async fn unexpired(session: &Session) -> Result<Option<String>, String> {
+pub async fn unexpired(session: &Session, time: &SimTime) -> Result<Option<String>, String> {
     let is_held = |version: &VersionEntry| {
         version.record.object().is_some_and(|object| object.lock.legal_hold == Some(LegalHold::On))
     };
     let versions = session.in_bucket(BUCKET).versions().await.map_err(|error| error.to_string())?;
-    let left = versions.iter().find(|version| !version.latest && !is_held(version));
-    Ok(left.map(|version| format!("{version:?} has not expired")))
+    let left = versions.iter().zip(versions.iter().skip(1)).find(|(newer, version)| {
+        !(version.latest
+            || is_held(version)
+            || is_retained(session, version, time)
+            || time.is_far_ahead(newer.record.last_modified))
+    });
+    Ok(left.map(|(_, version)| format!("{version:?} has not expired")))
+}
+
+/// Tries to delete the versions whose retention outlasts the run.
+///
+/// # Errors
+/// That succeeds, or the bucket can't be listed.
+pub async fn retentions_hold(session: &Session, time: &SimTime) -> Result<(), String> {
+    let session = &session.in_bucket(BUCKET);
+    let versions = session.versions().await.map_err(|error| error.to_string())?;
+    for version in versions.iter().filter(|version| is_retained(session, version, time)) {
+        if session
+            .delete(&version.key, Some(version.record.id.clone()), &session.options(CLIENT))
+            .await
+            .is_ok()
+        {
+            return Err(format!("{version:?} was deleted, although it is locked"));
+        }
+        session.oracle.saw("version kept by a long retention");
+    }
+    Ok(())
+}
+
+fn is_retained(session: &Session, version: &VersionEntry, time: &SimTime) -> bool {
+    let retention =
+        version.record.object().and_then(|object| session.oracle.lock_of(value_of(object)).retention);
+    retention.is_some_and(|retention| time.is_far_ahead(retention.until))
 }

@@ -74,7 +74,7 @@ impl Watch {
         }
         self.read_rows(state)?;
         let known = &state.known;
-        let is_due = |group, at: Timestamp| at.0 + micros <= known.time(group).0;
+        let is_due = |group, at: Timestamp| at.0.abs_diff(known.time(group).0) >= micros;
         for mut one in std::mem::take(&mut state.suspicions) {
             let Suspicion { node, blob, .. } = one;
             if one.data_at.take_if(|at| is_due(blob.data.group(), *at)).is_some() && !known.is_in_use(blob) {

@@ -25,8 +25,7 @@ impl KnownGroups {
         for group in MachineRows::groups(machines) {
             let known = self.0.entry(group).or_default();
             let rows = MachineRows::newest(machines, group);
-            if let Some(rows) = rows.filter(|rows| rows.applied != known.applied && rows.time() >= known.time)
-            {
+            if let Some(rows) = rows.filter(|rows| rows.applied > known.applied) {
                 *known = Known::read(&rows)?;
             }
         }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
+/// A day of the calendar, not of lifecycle rules.
+pub const DAY_MILLIS: u64 = 24 * 3_600_000;
 /// When every simulation begins: 2026-01-02, in microseconds.
 const BEGIN_MICROS: u64 = 1_767_323_045_000_000;
 
@@ -15,17 +17,34 @@ pub struct SimTime {
     micros: Arc<AtomicU64>,
     /// How much later than usual it began.
     delay: Duration,
+    /// See [`SimTime::latest_believable`].
+    lead_millis: Arc<AtomicU64>,
 }
 
 impl SimTime {
     /// The time of another simulation, which begins so long after this moment.
     pub fn after(&self, pause: Duration) -> SimTime {
-        SimTime { micros: Arc::default(), delay: self.delay + self.elapsed() + pause }
+        SimTime { delay: self.delay + self.elapsed() + pause, ..SimTime::default() }
     }
 
     /// The true time.
     pub fn now(&self) -> Timestamp {
         Timestamp(BEGIN_MICROS + u64::try_from((self.delay + self.elapsed()).as_micros()).unwrap_or(u64::MAX))
+    }
+
+    /// The true time, plus the small errors of clocks so far, which a store may believe (`docs/clocks.md`).
+    pub fn latest_believable(&self) -> Timestamp {
+        self.now().plus_millis(self.lead_millis.load(Ordering::Relaxed))
+    }
+
+    /// There was such an error.
+    pub fn excuse_lead(&self, millis: u64) {
+        self.lead_millis.fetch_add(millis, Ordering::Relaxed);
+    }
+
+    /// Whether only a jump of all clocks explains a date. Other faults may leave a store an hour ahead.
+    pub fn is_far_ahead(&self, date: Timestamp) -> bool {
+        date > self.now().plus_millis(2 * 3_600_000)
     }
 
     /// How much time has passed.

@@ -17,7 +17,7 @@ use crate::tenants::Tenants;
 use crate::trace::Trace;
 use crate::watch::Watch;
 use esker_env::{Random as _, SeededRandom};
-use esker_index::query::{GetTopology, NodeRecord, Topology};
+use esker_index::query::{GetGroupClock, GetTopology, NodeRecord, Topology};
 use esker_node::settings::Beginning;
 use esker_rpc::AdminRequest;
 use esker_types::{FormatLevel, GroupId, NodeId};
@@ -184,6 +184,14 @@ impl Cluster {
                     self.note(format_args!("{} stops: it was given up", self.machines[at].name));
                     self.crash(at, End::Kill);
                 }
+                // A call of a joining node was under way as the clocks jumped. Its service manager starts it again.
+                Some(Failure::Unexpected(why))
+                    if self.scale.features.clock_jumps && why.contains("join: the call's date") =>
+                {
+                    self.note(format_args!("{} restarts: {why}", self.machines[at].name));
+                    self.crash(at, End::Kill);
+                    self.restart(at);
+                }
                 Some(Failure::Unexpected(why)) => {
                     return Err(format!("{} stops: {why}", self.machines[at].name));
                 }
@@ -259,6 +267,23 @@ impl Cluster {
     /// Whether every machine runs, and its node takes part.
     pub fn is_complete(&self) -> bool {
         self.machines.iter().all(|machine| machine.process().is_some() && self.takes_part(machine.node()))
+    }
+
+    /// Whether no group has kept the time of a jump.
+    pub fn is_in_the_present(&self) -> bool {
+        self.newest_rows().all(|rows| !self.time.is_far_ahead(rows.time()))
+    }
+
+    /// Whether all groups would notice a jump, which they do from format level 6 on.
+    pub fn detects_jumps(&self) -> bool {
+        let detects = |rows: MachineRows| rows.ask(&GetGroupClock).is_ok_and(|clock| clock.history.is_some());
+        self.newest_rows().next().is_some() && self.newest_rows().all(detects)
+    }
+
+    fn newest_rows(&self) -> impl Iterator<Item = MachineRows> {
+        MachineRows::groups(&self.machines)
+            .into_iter()
+            .filter_map(|group| MachineRows::newest(&self.machines, group))
     }
 
     /// Whether the cluster counts on this node.

@@ -75,6 +75,8 @@ pub struct Features {
     pub namesakes: bool,
     /// Whether their users, grants and Denies come and go.
     pub revocations: bool,
+    /// Whether jumps of all clocks are among the faults.
+    pub clock_jumps: bool,
     /// How the store is saved, to be restored after the run; none if it is not.
     pub rescue: Option<Rescue>,
     /// How blobs are coded; none if they stay replicas.
@@ -112,6 +114,7 @@ impl Features {
             splits: is_sound && card("splits") < 4,
             namesakes: has_tenants && card("namesakes") < 7,
             revocations: has_tenants && card("revocations") < 8,
+            clock_jumps: mutant.is_none_or(|mutant| mutant == Mutant::TrustClocks) && card("clocks") < 4,
             rescue: match card("rescue") {
                 _ if mutant.is_some_and(|mutant| mutant != Mutant::ExpireRestored) => None,
                 0 | 1 => Some(Rescue::Salvage),
@@ -134,7 +137,7 @@ impl Features {
             Mutant::SkipEncryption => features.key_percent.is_some(),
             Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
             Mutant::SkipReaders => features.feed,
-            Mutant::TrustClocks => crate::faults::clock_jump::is_in(seed),
+            Mutant::TrustClocks => features.clock_jumps,
             // A revocation would show only that it skips the second decision, too.
             Mutant::FollowName => features.namesakes && !features.revocations,
             Mutant::SkipRecheck | Mutant::LenientViews => features.revocations,
@@ -145,6 +148,11 @@ impl Features {
     /// What a seed with coding has to cope with besides the usual faults.
     pub fn hardship(&self) -> Option<Hardship> {
         self.coding.as_ref()?.hardship
+    }
+
+    /// Whether a feature would wait for years after a write at a future time, as `docs/clocks.md` admits.
+    fn awaits_dates(&self) -> bool {
+        self.delivery || self.mirror
     }
 
     /// Whether any job runs on gateways.
@@ -274,6 +282,8 @@ impl Scale {
         if scale.features.import && scale.features.catches_up_import {
             scale.ending = Ending::Complete;
         }
+        // Orphans that were written during a jump wait for their date, too.
+        scale.features.clock_jumps &= !scale.features.awaits_dates() && scale.ending == Ending::Complete;
         // The tests of mutants rely on certain seeds.
         scale.features.grouping = Grouping::draw(seed, groups.or(mutant.map(|_| NonZeroU16::MIN)));
         if scale.features.grouping.is_some_and(|grouping| grouping.skips_upgrade) && !scale.features.splits {
