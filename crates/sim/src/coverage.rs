@@ -18,6 +18,7 @@ const REQUIRED: &[&str] = &[
     "put overtaken by a fence",
     "half of a split group fenced",
     "deletion left to a node",
+    "small disk filled",
     "stop because of a disk",
     "snapshot received",
     "deleted blob",

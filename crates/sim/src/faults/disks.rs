@@ -2,7 +2,7 @@
 
 use super::kinds::below;
 use crate::world::End;
-use crate::world::machine::DIR;
+use crate::world::machine::{DIR, space};
 use esker_env::{DiskOperation, Random as _, SeededRandom, SimDisk};
 use std::io;
 use std::path::Path;
@@ -63,7 +63,7 @@ impl Illness {
     pub fn strike(&self, disk: &SimDisk) {
         match &self.kind {
             Kind::Errors(place, fault) => disk.inject_under(&Path::new(DIR).join(place), *fault),
-            Kind::Full(left) => disk.limit_free_space(*left),
+            Kind::Full(left) => disk.limit_free_space(space(disk).available_bytes.min(*left)),
         }
     }
 }

@@ -6,6 +6,7 @@ pub mod forming;
 mod kinds;
 mod rot;
 mod slow_bodies;
+mod small_disks;
 mod stalls;
 
 pub use ambush::Ambush;
@@ -21,6 +22,7 @@ use crate::world::{COPIES, Cluster, End};
 use esker_env::{Random as _, SeededRandom};
 use esker_index::command::Command;
 use esker_rpc::AdminRequest;
+use small_disks::SmallDisks;
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::PoisonError;
@@ -66,6 +68,7 @@ pub struct Trouble {
     /// A second disk that is lost may be the last one that has something.
     wiped: Wiped,
     began: Duration,
+    small_disks: SmallDisks,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,11 +80,20 @@ enum Wiped {
 impl Trouble {
     /// No fault yet.
     pub fn new(random: SeededRandom, pace: DiskPace, begin: Duration) -> Trouble {
-        Trouble { random, pace, next: begin, current: Vec::new(), wiped: Wiped::NotYet, began: begin }
+        Trouble {
+            random,
+            pace,
+            next: begin,
+            current: Vec::new(),
+            wiped: Wiped::NotYet,
+            began: begin,
+            small_disks: SmallDisks::default(),
+        }
     }
 
     /// Ends what is over, and begins what is due.
     pub fn step(&mut self, cluster: &mut Cluster) {
+        self.small_disks.step(cluster, &self.random);
         let now = cluster.elapsed();
         let (over, current) = std::mem::take(&mut self.current).into_iter().partition(|(end, _)| *end <= now);
         self.current = current;
@@ -144,6 +156,7 @@ impl Trouble {
                 _ => self.end(cluster, &fault),
             }
         }
+        self.small_disks.add_room(cluster);
         cluster.note("--- healed");
     }
 

@@ -92,6 +92,11 @@ impl Delegate for Watched {
         let flight = self.take_off(blob, fence).await;
         let result = self.storage.put(blob, fence, body).await;
         flight.land(&result);
+        if result == Err(StorageError::Full)
+            && self.watch.machines().iter().any(|it| it.node() == self.node && it.size().is_some())
+        {
+            self.watch.oracle.saw("small disk filled");
+        }
         result
     }
 

@@ -5,7 +5,7 @@ use super::engine::SimEngine;
 use super::net::PORT;
 use super::traffic::Traffic;
 use crate::faults::Illness;
-use esker_env::{Permissions, Random, SeededRandom, SimDisk, write_atomically};
+use esker_env::{Disk as _, DiskSpace, Permissions, Random, SeededRandom, SimDisk, write_atomically};
 use esker_metadata::MetadataHandle;
 use esker_node::identity_key;
 use esker_node::settings::Beginning;
@@ -41,6 +41,8 @@ pub struct Machine {
 #[derive(Debug)]
 struct MachineState {
     disk: SimDisk,
+    /// In bytes; none if it is larger than any run needs.
+    size: Option<u64>,
     engine: SimEngine,
     node: NodeId,
     process: Option<MetadataHandle>,
@@ -186,7 +188,7 @@ impl Machine {
         let mut parts = self.lock();
         parts.stop();
         parts.disk = parts.disk.power_cut(&self.random);
-        parts.disk.lift_limit();
+        parts.limit_disk();
         parts.engine = parts.engine.power_cut(&self.random);
     }
 
@@ -220,16 +222,53 @@ impl Machine {
         let mut parts = self.lock();
         parts.stop();
         parts.disk = parts.disk.after_kill();
-        parts.disk.lift_limit();
+        parts.limit_disk();
     }
 
     /// The disks are replaced by empty ones; a new node will come.
     pub fn wipe(&self) {
+        let size = self.size();
         *self.lock() = MachineState::empty(&self.random);
+        self.resize(size);
+    }
+
+    /// The size of its disk in bytes, if that is limited.
+    pub fn size(&self) -> Option<u64> {
+        self.lock().size
+    }
+
+    /// Changes that size, also for the disks that replace this one.
+    pub fn resize(&self, size: Option<u64>) {
+        let mut parts = self.lock();
+        parts.size = size;
+        parts.limit_disk();
+    }
+
+    /// What its files take.
+    pub fn used_bytes(&self) -> u64 {
+        self.lock().used_bytes()
     }
 }
 
+/// The size of a disk, and what is free.
+pub fn space(disk: &SimDisk) -> DiskSpace {
+    disk.space(Path::new(DIR)).expect("no fault strikes this")
+}
+
 impl MachineState {
+    fn used_bytes(&self) -> u64 {
+        let space = space(&self.disk);
+        space.total_bytes - space.available_bytes
+    }
+
+    /// Ends a fault that filled the disk.
+    fn limit_disk(&self) {
+        self.disk.lift_limit();
+        if let Some(size) = self.size {
+            self.disk.limit_free_space(size.saturating_sub(self.used_bytes()));
+        }
+    }
+
     fn stop(&mut self) {
         (self.process, self.control) = (None, None);
         self.health = Health::Well;
@@ -245,6 +284,7 @@ impl MachineState {
             disk,
             engine: SimEngine::default(),
             node,
+            size: None,
             process: None,
             control: None,
             health: Health::Well,

@@ -35,7 +35,7 @@ const LOST_AFTER: Duration = Duration::from_secs(4);
 /// Where shards rot, this stands for the week between two rounds of scrubbing, and for the day between two walks.
 const INSPECTION_INTERVAL: Duration = Duration::from_secs(10);
 /// What of a disk is left to those who free space.
-const DISK_RESERVE_BYTES: u64 = 1 << 20;
+pub const DISK_RESERVE_BYTES: u64 = 1 << 20;
 
 /// Runs a node until its machine stops. If the node ends by itself, its machine knows why.
 pub async fn run(machine: Arc<Machine>, plan: Arc<Plan>) -> turmoil::Result {
@@ -67,6 +67,7 @@ pub fn settings(machine: &Machine, plan: &Plan) -> Settings {
         upkeep_interval: Duration::from_secs(1),
         garbage_grace: Duration::from_secs(1),
         orphan_age: ORPHAN_AGE,
+        disk_reserve_bytes: plan.scale.features.small_disks.then_some(DISK_RESERVE_BYTES),
         upgrade: if is_upgraded_later { UpgradeEnd::Held } else { UpgradeEnd::ByItself },
         ..process::settings(machine)
     };

@@ -77,6 +77,8 @@ pub struct Features {
     pub revocations: bool,
     /// Whether jumps of all clocks are among the faults.
     pub clock_jumps: bool,
+    /// Whether the disks are so small that they fill up.
+    pub small_disks: bool,
     /// How the store is saved, to be restored after the run; none if it is not.
     pub rescue: Option<Rescue>,
     /// How blobs are coded; none if they stay replicas.
@@ -115,6 +117,7 @@ impl Features {
             namesakes: has_tenants && card("namesakes") < 7,
             revocations: has_tenants && card("revocations") < 8,
             clock_jumps: mutant.is_none_or(|mutant| mutant == Mutant::TrustClocks) && card("clocks") < 4,
+            small_disks: is_sound && card("capacity") < 2,
             rescue: match card("rescue") {
                 _ if mutant.is_some_and(|mutant| mutant != Mutant::ExpireRestored) => None,
                 0 | 1 => Some(Rescue::Salvage),
@@ -385,7 +388,7 @@ mod tests {
                 it.coding.is_some(),
                 it.grouping.is_some(),
             ];
-            let operations = [it.rescue.is_some()];
+            let operations = [it.rescue.is_some(), it.small_disks];
             [
                 &jobs[..],
                 &data,

@@ -1,0 +1,55 @@
+//! Disks so small that clients fill them. Placement does not know about room, so the operator adds some when all heals.
+
+use super::DISK_FULL;
+use crate::world::Cluster;
+use crate::world::deal::pick;
+use crate::world::node::DISK_RESERVE_BYTES;
+use esker_env::SeededRandom;
+use std::time::Duration;
+
+/// Beyond the reserve, and what a node without data takes.
+const ROOM_BYTES: [u64; 4] = [256 << 10, 512 << 10, 1 << 20, 2 << 20];
+/// With less room than this, one value may fill a disk between two looks.
+const LOW_BYTES: u64 = 512 << 10;
+const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The sizes of a cluster's disks.
+#[derive(Default)]
+pub(super) struct SmallDisks {
+    /// What a node without data takes: mostly its log.
+    base_bytes: Option<u64>,
+    /// For each machine that has got its size, whether it was full at the last look.
+    is_full: Vec<bool>,
+    due: Duration,
+}
+
+impl SmallDisks {
+    /// Gives new machines a size, and notes the disks that have filled up.
+    pub(super) fn step(&mut self, cluster: &Cluster, random: &SeededRandom) {
+        if !cluster.scale.features.small_disks || cluster.elapsed() < self.due {
+            return;
+        }
+        self.due = cluster.elapsed() + LOOK_INTERVAL;
+        let base = *self
+            .base_bytes
+            .get_or_insert_with(|| cluster.machines.iter().map(|it| it.used_bytes()).fold(0, u64::max));
+        for machine in &cluster.machines[self.is_full.len()..] {
+            machine.resize(Some(base + DISK_RESERVE_BYTES + pick(random, &ROOM_BYTES)));
+            self.is_full.push(false);
+        }
+        for (machine, was_full) in cluster.machines.iter().zip(&mut self.is_full) {
+            let is_full = machine
+                .size()
+                .is_some_and(|size| machine.used_bytes() + DISK_RESERVE_BYTES + LOW_BYTES > size);
+            if !std::mem::replace(was_full, is_full) && is_full {
+                cluster.note(format_args!("--- the disk of {} is nearly full", machine.name));
+                cluster.oracle.saw(DISK_FULL);
+            }
+        }
+    }
+
+    /// Enlarges the file systems under the running nodes.
+    pub(super) fn add_room(&self, cluster: &Cluster) {
+        cluster.machines[..self.is_full.len()].iter().for_each(|machine| machine.resize(None));
+    }
+}
