@@ -19,6 +19,7 @@ const REQUIRED: &[&str] = &[
     "half of a split group fenced",
     "deletion left to a node",
     "small disk filled",
+    "several disks crashed together",
     "stop because of a disk",
     "snapshot received",
     "deleted blob",

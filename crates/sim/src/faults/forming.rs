@@ -18,6 +18,8 @@ pub fn strike(cluster: &mut Cluster, random: &SeededRandom) {
     if !cluster.is_complete() {
         cluster.oracle.saw("crash while forming");
     }
-    cluster.crash(at, end);
-    cluster.restart(at);
+    for at in cluster.struck(at, end) {
+        cluster.crash(at, end);
+        cluster.restart(at);
+    }
 }

@@ -90,7 +90,18 @@ fn links(random: &SeededRandom, cluster: &Cluster, machine: usize) -> Fault {
             vec![(one, others[below(random, others.len())].clone())]
         }
     };
-    Fault::Links(harm, links)
+    let mut all = Vec::new();
+    for (from, to) in links {
+        let (senders, receivers) = (cluster.names_beside(&from), cluster.names_beside(&to));
+        for from in senders.iter().filter(|_| senders != receivers) {
+            for link in receivers.iter().map(|to| (from.clone(), to.clone())) {
+                if !all.contains(&link) {
+                    all.push(link);
+                }
+            }
+        }
+    }
+    Fault::Links(harm, all)
 }
 
 pub(crate) fn below(random: &SeededRandom, count: usize) -> usize {

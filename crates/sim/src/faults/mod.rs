@@ -184,9 +184,9 @@ impl Trouble {
     fn allows(&mut self, cluster: &Cluster, fault: &Fault) -> bool {
         let same = |other: &Fault| match (fault, other) {
             (Fault::Crash(at, _) | Fault::Disk(at, _), Fault::Crash(other, _) | Fault::Disk(other, _)) => {
-                at == other
+                cluster.machines[*at].siblings().contains(other)
             }
-            (Fault::Clock(at, _), Fault::Clock(other, _)) => at == other,
+            (Fault::Clock(at, _), Fault::Clock(other, _)) => cluster.machines[*at].siblings().contains(other),
             (Fault::Clock(..) | Fault::Jump(_), Fault::Clock(..) | Fault::Jump(_)) => true,
             (fault, other) => std::mem::discriminant(fault) == std::mem::discriminant(other),
         };
@@ -216,7 +216,13 @@ impl Trouble {
 
     fn begin(&self, cluster: &mut Cluster, fault: &Fault) {
         match fault {
-            Fault::Crash(at, end) => cluster.crash(*at, *end),
+            Fault::Crash(at, end) => {
+                let struck = cluster.struck(*at, *end);
+                if struck.len() > 1 {
+                    cluster.oracle.saw("several disks crashed together");
+                }
+                struck.for_each(|at| cluster.crash(at, *end));
+            }
             Fault::Gateway(at) => cluster.bounce_gateway(*at),
             Fault::Drain(at) => cluster.order(AdminRequest::Drain(cluster.machines[*at].node())),
             Fault::Join => {
@@ -262,7 +268,7 @@ impl Trouble {
         cluster.note(format_args!("--- over: {fault:?}"));
         let scale = cluster.scale.clone();
         match fault {
-            Fault::Crash(at, _) => cluster.restart(*at),
+            Fault::Crash(at, end) => cluster.struck(*at, *end).for_each(|at| cluster.restart(at)),
             Fault::Gateway(_) | Fault::Join => {}
             Fault::Drain(at) => cluster.order(AdminRequest::Undrain(cluster.machines[*at].node())),
             Fault::Disk(at, illness) => {

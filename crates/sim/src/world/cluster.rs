@@ -6,6 +6,7 @@ use super::machine::{Failure, Machine};
 use super::node;
 use super::operator;
 use super::plan::{Plan, Scale};
+use super::server::Server;
 use crate::invariants::MachineRows;
 use crate::mutants::Mutant;
 use crate::oracle::Oracle;
@@ -22,6 +23,7 @@ use esker_node::settings::Beginning;
 use esker_rpc::AdminRequest;
 use esker_types::{FormatLevel, GroupId, NodeId};
 use std::future::Future;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -81,16 +83,20 @@ impl Cluster {
         mutant: Option<Mutant>,
         random: &SeededRandom,
     ) -> Cluster {
-        let machines: Vec<Arc<Machine>> = (0..scale.machines).map(|at| machine(at, &time, random)).collect();
+        let mut machines: Vec<_> =
+            (0..scale.machines).map(|at| Machine::new(at, time.clone(), random.fork())).collect();
+        machines.chunks_mut(scale.features.disks_per_process).for_each(Server::combine);
+        let machines: Vec<_> = machines.into_iter().map(Arc::new).collect();
         let watch = Arc::new(Watch::new(oracle.clone(), scale.features.hardship()));
         machines.iter().for_each(|machine| watch.add(machine.clone()));
         let founders: Vec<(NodeId, String)> =
             machines.iter().map(|machine| (machine.node(), machine.address())).collect();
         // Hundreds of placement groups would take long to move to each new node.
         let is_grown = !scale.features.splits && random.chance(1, 2);
-        let addresses: Vec<String> = founders.iter().map(|(_, address)| address.clone()).collect();
+        let mut addresses: Vec<String> = machines.iter().map(|machine| machine.process_address()).collect();
+        addresses.dedup();
         for machine in &machines {
-            machine.set_beginning(match machine.at {
+            machine.set_beginning(match machine.siblings().start {
                 _ if !is_grown => Beginning::Peers(addresses.clone()),
                 0 => Beginning::Alone,
                 _ => Beginning::Join(addresses[..1].to_vec()),
@@ -221,7 +227,20 @@ impl Cluster {
         self.machines.iter().map(|machine| machine.name.clone()).chain(gateways).collect()
     }
 
-    /// Ends a machine's process at once.
+    /// The machines that stop together: a process takes all its disks' nodes with it, and a lost disk only its own.
+    pub fn struck(&self, at: usize, end: End) -> Range<usize> {
+        if end == End::Wipe { at..at + 1 } else { self.machines[at].siblings() }
+    }
+
+    /// The names of all machines that share a process, and so its network, with this machine or gateway.
+    pub fn names_beside(&self, name: &str) -> Vec<String> {
+        match self.machines.iter().find(|machine| machine.name == name) {
+            Some(machine) => machine.siblings().map(|at| self.machines[at].name.clone()).collect(),
+            None => vec![name.to_owned()],
+        }
+    }
+
+    /// Ends a machine's node at once.
     pub fn crash(&mut self, at: usize, end: End) {
         match end {
             End::PowerLoss => self.machines[at].lose_power(),
@@ -246,7 +265,7 @@ impl Cluster {
 
     /// Another machine comes.
     pub fn join(&mut self) {
-        let machine = machine(self.machines.len(), &self.time, &self.random);
+        let machine = Arc::new(Machine::new(self.machines.len(), self.time.clone(), self.random.fork()));
         machine.set_beginning(self.join_others(machine.at));
         self.plan.watch.add(machine.clone());
         self.machines.push(machine.clone());
@@ -381,10 +400,6 @@ pub enum End {
     Kill,
     /// With all that its machine had.
     Wipe,
-}
-
-fn machine(at: usize, time: &SimTime, random: &SeededRandom) -> Arc<Machine> {
-    Arc::new(Machine::new(at, time.clone(), random.fork()))
 }
 
 fn network(seed: u64, scale: &Scale) -> Sim<'static> {

@@ -3,6 +3,7 @@
 use super::clock::{SimClock, SimTime};
 use super::engine::SimEngine;
 use super::net::PORT;
+use super::server::Server;
 use super::traffic::Traffic;
 use crate::faults::Illness;
 use esker_env::{Disk as _, DiskSpace, Permissions, Random, SeededRandom, SimDisk, write_atomically};
@@ -10,8 +11,9 @@ use esker_metadata::MetadataHandle;
 use esker_node::identity_key;
 use esker_node::settings::Beginning;
 use esker_rpc::AdminApi;
-use esker_storage::DataDir;
+use esker_storage::{Affiliation, DataDir};
 use esker_types::NodeId;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use tokio::runtime::Handle;
@@ -33,6 +35,8 @@ pub struct Machine {
     pub clock: Arc<SimClock>,
     /// What it has sent.
     pub traffic: Traffic,
+    /// The process in which it is one of several disks; none if it has a process of its own.
+    pub server: Option<Server>,
     random: SeededRandom,
     beginning: Mutex<Beginning>,
     parts: Mutex<MachineState>,
@@ -85,6 +89,7 @@ impl Machine {
             at,
             clock,
             traffic,
+            server: None,
             random,
             beginning: Mutex::new(Beginning::Alone),
             parts: Mutex::new(parts),
@@ -95,9 +100,26 @@ impl Machine {
         self.parts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Where others reach it.
+    /// Where others reach its process.
+    pub fn process_address(&self) -> String {
+        format!("{}:{PORT}", self.server.as_ref().map_or(&self.name, |server| &server.name))
+    }
+
+    /// Where others reach its node.
     pub fn address(&self) -> String {
-        format!("{}:{PORT}", self.name)
+        self.process_address() + &self.server.as_ref().map(|_| format!("/{}", self.name)).unwrap_or_default()
+    }
+
+    /// The positions of the machines in its process, including its own.
+    pub fn siblings(&self) -> Range<usize> {
+        self.server.as_ref().map_or(self.at..self.at + 1, |server| server.disks.clone())
+    }
+
+    /// Whether its disk says that a cluster has taken its node in.
+    pub fn is_member(&self) -> bool {
+        // The node may hold the lock of the disk itself.
+        let dir = DataDir::open(&self.disk().after_kill(), Path::new(DIR), &self.random);
+        dir.is_ok_and(|dir| matches!(dir.affiliation(), Affiliation::Member(_)))
     }
 
     /// How its flags tell an empty node to find its cluster.

@@ -14,6 +14,7 @@ pub mod node;
 pub mod operator;
 pub mod plan;
 pub mod process;
+pub mod server;
 pub mod traffic;
 
 pub use cluster::{COPIES, Cluster, End};

@@ -3,7 +3,7 @@
 use super::traffic::{CountedStream, Traffic};
 use async_trait::async_trait;
 use esker_rpc::transport::{
-    Accepted, BoxedStream, Connect, Connection, Incoming, IncomingSender, Plane, read_preface,
+    Accepted, BoxedStream, Connect, Connection, Incoming, IncomingSender, NodeAddress, Plane, read_preface,
 };
 use std::io;
 use std::time::Duration;
@@ -23,6 +23,9 @@ pub struct SimConnect(pub Traffic);
 #[async_trait]
 impl Connect for SimConnect {
     async fn connect(&self, address: &str, _plane: Plane) -> io::Result<BoxedStream> {
+        // A disk's path is the name of its machine.
+        let of_disk = NodeAddress::parse(address).disk().map(|path| format!("{}:{PORT}", &path[1..]));
+        let address = of_disk.as_deref().unwrap_or(address);
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, "connecting took too long");
         let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await.map_err(late)??;
         Ok(Box::new(self.0.of_client(stream)))

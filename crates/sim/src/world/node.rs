@@ -80,6 +80,9 @@ pub fn settings(machine: &Machine, plan: &Plan) -> Settings {
         Some(Hardship::Silence(_)) => cluster.lost_after = Some(LOST_AFTER),
         Some(Hardship::Rot) | None => {}
     }
+    if let Some(server) = &machine.server {
+        server.adapt(&mut settings, machine, &plan.watch.machines());
+    }
     settings
 }
 

@@ -79,6 +79,8 @@ pub struct Features {
     pub clock_jumps: bool,
     /// Whether the disks are so small that they fill up.
     pub small_disks: bool,
+    /// So many of the first machines at a time are the `--disk`s of one process.
+    pub disks_per_process: usize,
     /// How the store is saved, to be restored after the run; none if it is not.
     pub rescue: Option<Rescue>,
     /// How blobs are coded; none if they stay replicas.
@@ -118,6 +120,11 @@ impl Features {
             revocations: has_tenants && card("revocations") < 8,
             clock_jumps: mutant.is_none_or(|mutant| mutant == Mutant::TrustClocks) && card("clocks") < 4,
             small_disks: is_sound && card("capacity") < 2,
+            disks_per_process: match card("disks") {
+                0 if is_sound => usize::MAX,
+                1 if is_sound => 2,
+                _ => 1,
+            },
             rescue: match card("rescue") {
                 _ if mutant.is_some_and(|mutant| mutant != Mutant::ExpireRestored) => None,
                 0 | 1 => Some(Rescue::Salvage),
@@ -281,6 +288,14 @@ impl Scale {
                 _ => scale.trouble.min(Duration::from_secs(20)),
             };
         }
+        // These hardships decide themselves which machines share a host, or stay off.
+        if matches!(scale.features.hardship(), Some(Hardship::Crowding(_) | Hardship::Silence(_))) {
+            scale.features.disks_per_process = 1;
+        }
+        if scale.features.disks_per_process > 1 {
+            // `--disk` rules out `--hold-upgrade`.
+            (scale.machines, scale.first_level) = (scale.machines.max(4), FormatLevel::NEWEST);
+        }
         // A clean ending abandons its import, which then never catches up.
         if scale.features.import && scale.features.catches_up_import {
             scale.ending = Ending::Complete;
@@ -302,7 +317,7 @@ impl Scale {
             machines: pick(random, if coding.is_some() { &[1, 4, 4] } else { &[1, 3, 4] }),
             first_level: FormatLevel::NEWEST,
             is_restored: true,
-            features: Features { coding, ..self.features.clone() },
+            features: Features { coding, disks_per_process: 1, ..self.features.clone() },
             ..self.clone()
         }
     }
@@ -388,7 +403,7 @@ mod tests {
                 it.coding.is_some(),
                 it.grouping.is_some(),
             ];
-            let operations = [it.rescue.is_some(), it.small_disks];
+            let operations = [it.rescue.is_some(), it.small_disks, it.disks_per_process > 1];
             [
                 &jobs[..],
                 &data,

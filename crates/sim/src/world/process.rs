@@ -24,7 +24,7 @@ pub fn settings(machine: &Machine) -> Settings {
     let mut settings = Settings::default();
     settings.data_dirs.system = DIR.into();
     let (cluster, address, secret) =
-        (&mut settings.cluster, machine.address(), super::link::SECRET.to_owned());
+        (&mut settings.cluster, machine.process_address(), super::link::SECRET.to_owned());
     cluster.endpoint =
         Some(Endpoint { listen: address.clone(), address, secret, old_secret: None, pki: None });
     cluster.beginning = machine.beginning();
@@ -65,18 +65,24 @@ pub async fn start(
     settled_in: &dyn Fn(ClusterId),
 ) -> Result<StartedNode, StartError> {
     let world = world(machine, hooks);
-    let (accepted, listener) = net::listener(machine.traffic.clone());
+    let (connect, accepted, listener) = match &machine.server {
+        Some(server) => server.attach(machine),
+        None => {
+            let (accepted, listener) = net::listener(machine.traffic.clone());
+            (Arc::new(SimConnect(machine.traffic.clone())) as _, accepted, Box::pin(listener) as _)
+        }
+    };
     let is_deaf = mutant == Some(Mutant::DeafFounder) && settings.cluster.seeds().is_empty();
     let mut listener = Some(listener);
     if let Some(listener) = listener.take_if(|_| !is_deaf) {
         tokio::spawn(listener);
     }
-    let attachment = Attachment::Simulated(secret(), Arc::new(SimConnect(machine.traffic.clone())), accepted);
+    let attachment = Attachment::Simulated(secret(), connect, accepted);
     let mut node = UnjoinedNode::open(settings, &world, attachment, Arc::default()).await?;
     if mutant.is_some() {
         node.dial = Arc::new(Others { network: node.network.clone(), mutant, watch: None });
     }
-    node.check_join(&settings.cluster.beginning).await?;
+    node.check_join(&machine.beginning()).await?;
     let settled = node.settle(settings, &world).await?;
     settled_in(settled.cluster);
     if let Some(listener) = listener {
