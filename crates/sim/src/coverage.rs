@@ -55,6 +55,8 @@ const REQUIRED: &[&str] = &[
     "gateway killed in a job",
     "version encrypted by a job",
     "version rewrapped",
+    "batch job kept to its permissions",
+    "denied folder left by a job",
     "folder emptied",
     "held version left by a job",
     "later version left by a job",

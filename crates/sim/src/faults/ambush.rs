@@ -3,7 +3,9 @@
 use crate::world::gateway::Gateway;
 use async_trait::async_trait;
 use esker_env::Random as _;
-use esker_index::command::{CommandBody, EncryptionCommand, ImportCommand, UndoCommand, VersionCommand};
+use esker_index::command::{
+    CommandBody, EncryptionCommand, Guard, ImportCommand, UndoCommand, VersionCommand,
+};
 use esker_index::outcome::Outcome;
 use esker_rpc::testing::MetadataDelegate;
 use esker_rpc::{Metadata, MetadataError, Proposal};
@@ -31,7 +33,9 @@ impl MetadataDelegate for Ambush {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Gateway { random, time, kill_at, .. } = &*self.gateway;
         let command = proposal.body.unguarded();
+        let is_task = proposal.body.guards().iter().any(|guard| matches!(guard, Guard::BatchTask { .. }));
         let strikes = match command {
+            _ if is_task => random.chance(1, 8),
             CommandBody::Undo(UndoCommand::UndoBatch(_))
             | CommandBody::Version(VersionCommand::RemoveVersions(_))
             | CommandBody::Import(ImportCommand::FinishFilling(_))

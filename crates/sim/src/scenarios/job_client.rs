@@ -1,14 +1,14 @@
 //! Starts jobs and follows them to their end, as root does with `esker job`.
 
 use crate::clients::Session;
-use crate::world::gateway::{Gateway, PAUSE, job_components};
+use crate::world::gateway::{Gateway, PAUSE, job_api};
 use esker_access::{AuthType, SignatureVersion};
 use esker_client::api::Call;
 use esker_client::api::import::ImportRequest;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::api::mirrors::Mirror;
 use esker_iam::Caller;
-use esker_jobs::{Jobs, UserJobs};
+use esker_jobs::UserJobs;
 use esker_objects::Objects;
 use esker_objects::authorize::{Authenticated, Scheme, Sender, SignedBy};
 use esker_objects::jobs::JobApi as _;
@@ -21,7 +21,6 @@ use http::request::Parts;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, LazyLock};
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
 /// No policy asks for a header.
 static HEAD: LazyLock<Parts> = LazyLock::new(|| http::Request::new(()).into_parts().0);
@@ -47,10 +46,7 @@ pub(crate) struct JobClient<'a> {
 
 impl<'a> JobClient<'a> {
     pub(crate) fn new(host: &'a Gateway, session: &'a Session) -> JobClient<'a> {
-        // The runner is stopped from the start, so that jobs are left to the gateways that fail.
-        let stopped = CancellationToken::new();
-        stopped.cancel();
-        JobClient { host, session, api: Jobs::new(&stopped).start_for_users(job_components(host, session)) }
+        JobClient { host, session, api: job_api(host, session) }
     }
 
     async fn call(&self, method: Method, query: &str) -> Result<String, S3Error> {

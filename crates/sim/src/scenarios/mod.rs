@@ -13,6 +13,7 @@ pub mod feed;
 pub mod groups;
 pub mod import;
 pub(crate) mod job_client;
+pub mod limited_jobs;
 pub mod mirror;
 pub mod snapshots;
 pub mod undo;
@@ -48,6 +49,7 @@ pub async fn run(host: &Gateway, Reach { session, s3, .. }: &Reach) {
         features.grouping.map(|grouping| groups::run(host, session, grouping).boxed_local()),
         (features.namesakes || features.revocations).then(|| admin::run(s3, session).boxed_local()),
         (features.rescue == Some(Rescue::Backup)).then(|| backup::run(s3, session).boxed_local()),
+        features.limited_jobs.then(|| limited_jobs::run(s3, session).boxed_local()),
     ];
     join_all(scenarios.into_iter().flatten()).await;
     host.enter(Phase::Done);

@@ -267,11 +267,11 @@ fn done_if<T>(code: &str, result: Result<T, Failure>) -> Result<(), Failure> {
 }
 
 /// A secret key is lost with its reply, so each attempt creates another user or account.
-fn new_name(host: &Gateway) -> String {
+pub(crate) fn new_name(host: &Gateway) -> String {
     format!("name-{}", host.oracle.new_value().0)
 }
 
-fn keys_in(reply: &Reply) -> Keys {
+pub(crate) fn keys_in(reply: &Reply) -> Keys {
     Keys {
         access_key: reply.element("AccessKeyId"),
         secret_key: reply.element("SecretAccessKey"),

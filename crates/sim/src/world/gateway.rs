@@ -22,7 +22,7 @@ use esker_cluster::{
 use esker_env::{Load, Random as _, SeededRandom};
 use esker_gateway::{Components, Health, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
-use esker_jobs::{Jobs, UserJobComponents};
+use esker_jobs::{Jobs, UserJobComponents, UserJobs};
 use esker_objects::route::BucketRef;
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::{BlobStore, Metadata, Proposer};
@@ -109,7 +109,9 @@ impl Gateway {
 pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     let Reach { session, s3, .. } = reach(&gateway)?;
     if gateway.plan.scale.features.has_jobs() {
-        Jobs::new(&CancellationToken::new()).start_for_users(job_components(&gateway, &session));
+        let local = gateway.plan.scale.features.limited_jobs.then(|| Arc::new(s3.service.clone()) as _);
+        Jobs::new(&CancellationToken::new())
+            .start_for_users(UserJobComponents { local, ..job_components(&gateway, &session) });
     }
     if gateway.phase() == Phase::Starting {
         await_level(&session, gateway.plan.scale.first_level).await;
@@ -145,6 +147,13 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     }
     gateway.enter(Phase::Done);
     std::future::pending().await
+}
+
+/// Starts and steers jobs. Its runner is stopped from the start, so that they are left to the gateways that fail.
+pub fn job_api(gateway: &Gateway, session: &Session) -> UserJobs {
+    let stopped = CancellationToken::new();
+    stopped.cancel();
+    Jobs::new(&stopped).start_for_users(job_components(gateway, session))
 }
 
 /// What a gateway's jobs work with.
@@ -233,8 +242,8 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         control: Some(Arc::new(AnyNode(gateway.clone()))),
         client_requests: Arc::default(),
     };
-    let service = esker_gateway::Gateway::new(components, settings(&gateway.plan));
-    let (objects, service) = (service.objects(), service.local_client());
+    let product = esker_gateway::Gateway::new(components, settings(&gateway.plan));
+    let (objects, service) = (product.objects(), product.local_client());
     let s3 = S3Client { service, clock: objects.clock.clone(), host: gateway.clone(), keys: Some(root) };
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
     let session = Session {
@@ -244,6 +253,9 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         has_coding: gateway.plan.scale.features.coding.is_some(),
         has_mirror: gateway.plan.scale.features.mirror,
     };
+    if gateway.clients == 0 && gateway.plan.scale.features.limited_jobs {
+        product.serve_jobs(Arc::new(job_api(gateway, &session)));
+    }
     Ok(Reach { s3, session, views, nodes })
 }
 

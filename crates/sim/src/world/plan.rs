@@ -9,7 +9,7 @@ use crate::rescue::{Rescue, Vault};
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
-use crate::scenarios::{emptying, erasure, expiry, groups, mirror, snapshots, undo};
+use crate::scenarios::{emptying, erasure, expiry, groups, limited_jobs, mirror, snapshots, undo};
 use crate::tenants::Tenants;
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
@@ -55,6 +55,8 @@ pub struct Features {
     pub undo_keys: Option<u64>,
     /// How many versions are written before the first `empty` job; none if there is no bucket for these jobs.
     pub emptied_versions: Option<usize>,
+    /// Whether a user with a Deny runs a batch job and an `empty` job.
+    pub limited_jobs: bool,
     /// Whether a bucket is imported.
     pub import: bool,
     /// Whether that import is abandoned once, whatever the ending.
@@ -108,6 +110,7 @@ impl Features {
                 0 => Some(emptying::MANY_VERSIONS),
                 other => (other < 5).then_some(emptying::FEW_VERSIONS),
             },
+            limited_jobs: is_sound && card("batch") < 2,
             import: is_sound && card("import") < 3,
             abandons_import: card("import") == 0,
             catches_up_import: card("import") == 1,
@@ -162,7 +165,7 @@ impl Features {
 
     /// Whether a feature would wait for years after a write at a future time, as `docs/clocks.md` admits.
     fn awaits_dates(&self) -> bool {
-        self.delivery || self.mirror
+        self.delivery || self.mirror || self.limited_jobs
     }
 
     /// Whether any job runs on gateways.
@@ -170,6 +173,7 @@ impl Features {
         self.key_percent.is_some()
             || self.undo_keys.is_some()
             || self.emptied_versions.is_some()
+            || self.limited_jobs
             || self.import
             || self.delivery
             || self.snapshots
@@ -183,6 +187,7 @@ impl Features {
             self.lifecycle.then_some(expiry::BUCKET),
             self.undo_keys.map(|_| undo::BUCKET),
             self.emptied_versions.map(|_| emptying::BUCKET),
+            self.limited_jobs.then_some(limited_jobs::BUCKET),
             self.import.then_some(import::BUCKET),
             self.snapshots.then_some(snapshots::BUCKET),
             self.snapshots.then_some(snapshots::FORK),
@@ -403,7 +408,7 @@ mod tests {
                 it.coding.is_some(),
                 it.grouping.is_some(),
             ];
-            let operations = [it.rescue.is_some(), it.small_disks, it.disks_per_process > 1];
+            let operations = [it.rescue.is_some(), it.small_disks, it.disks_per_process > 1, it.limited_jobs];
             [
                 &jobs[..],
                 &data,
