@@ -158,11 +158,14 @@ async fn a_minority_acknowledges_nothing() {
     assert!(proposed.is_err(), "{proposed:?}");
     assert!(client.try_exists(bucket, "lonely").await.is_err());
 
-    // The command is still in the last node's log, but it is late by now: it is applied as a refusal.
+    // A command that was logged in time is applied once there is a majority. A later write settles whether it was.
     let back = (0..3).find(|at| *at != last).unwrap();
     cluster.start(back).await;
-    assert!(!cluster.client(back).exists(bucket, "lonely").await);
+    client.put(bucket, "later").await;
+    let was_applied = cluster.client(back).exists(bucket, "lonely").await;
+    assert!(!was_applied || matches!(proposed, Err(MetadataError::Unknown(_))), "{proposed:?}");
     assert_eq!(client.0.propose(GROUP, lonely).await, Ok(Err(Refusal::Expired)));
+    assert_eq!(client.versions(bucket).await, if was_applied { 2 } else { 1 });
     cluster.shutdown().await;
 }
 
