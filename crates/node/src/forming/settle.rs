@@ -22,6 +22,8 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 const FORM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Between two rounds of questions.
 const PAUSE: Duration = Duration::from_millis(300);
+/// How a peer refuses a call for its date. Refusals travel only as text.
+const WRONG_DATE: &str = "the call's date is more than a day";
 const TO_UPGRADE: &str =
     "to reach format level 5, which --disk needs: upgrade all its nodes, and run esker admin upgrade finish";
 
@@ -203,6 +205,12 @@ async fn join(
             }
             Answer::Said(_) => reasons.push(format!("{seed} to be a member of a cluster")),
             Answer::Silent(why) => reasons.push(format!("{seed}, which does not answer ({why})")),
+            // Unlike a secret, a clock may be corrected while both nodes run.
+            Answer::Denied(why) if why.contains(WRONG_DATE) => {
+                reasons.push(format!(
+                    "{seed}, whose clock is over a day from this node's: correct the wrong one"
+                ));
+            }
             Answer::Denied(why) => denied = Some(SettleError::Denied { seed, why }),
         }
     }

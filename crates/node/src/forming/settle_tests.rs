@@ -220,12 +220,14 @@ async fn an_empty_node_does_not_choose_between_the_clusters_of_its_seeds() {
     assert_eq!(node.own().affiliation, Affiliation::Empty);
 }
 
-/// Nodes of a cluster with another secret.
-struct Strangers;
+/// Nodes that refuse every call for this reason.
+struct Refusing(&'static str);
 
-impl Peers for Strangers {
+const STRANGERS: Refusing = Refusing("another secret");
+
+impl Peers for Refusing {
     fn control(&self, _: &str) -> Result<Arc<dyn Control>, String> {
-        let denied = ControlError::Denied("another secret".to_owned());
+        let denied = ControlError::Denied(self.0.to_owned());
         Ok(Arc::new(ScriptedControl::failing(&denied)))
     }
 }
@@ -235,15 +237,28 @@ async fn a_node_that_joins_with_a_wrong_secret_ends_and_peers_with_different_one
     let (random, waiting, clearance) = (SeededRandom::new(1), Waiting::default(), Clearance::default());
     let join = Beginning::Join(vec!["a:1".to_owned()]);
     let joining = start(&Net::default(), &SimDisk::new(), "b:1", &join, 2);
-    let end = settle(&joining, &join, &clearance, &|_| Ok(()), &Strangers, &random, &waiting).await;
+    let end = settle(&joining, &join, &clearance, &|_| Ok(()), &STRANGERS, &random, &waiting).await;
     let Err(SettleError::Denied { seed, why }) = end else { panic!("{end:?}") };
     assert_eq!((seed.as_str(), why.as_str()), ("a:1", "another secret"));
 
     let forming = start(&Net::default(), &SimDisk::new(), "a:1", &peers(), 1);
     let beginning = peers();
-    let settling = settle(&forming, &beginning, &clearance, &|_| Ok(()), &Strangers, &random, &waiting);
+    let settling = settle(&forming, &beginning, &clearance, &|_| Ok(()), &STRANGERS, &random, &waiting);
     let end = tokio::time::timeout(Duration::from_secs(100), settling).await;
     assert!(end.is_err(), "any of them may be the one that is wrong");
     let reason = waiting.reason().expect("it waits");
     assert!(["b:1", "c:1"].iter().all(|peer| reason.contains(peer)), "all of them are named: {reason}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_joins_with_a_wrong_clock_waits_and_names_the_clock() {
+    let (random, waiting, clearance) = (SeededRandom::new(1), Waiting::default(), Clearance::default());
+    let join = Beginning::Join(vec!["a:1".to_owned()]);
+    let joining = start(&Net::default(), &SimDisk::new(), "b:1", &join, 2);
+    let seeds = Refusing("the call's date is more than a day from this node's clock");
+    let settling = settle(&joining, &join, &clearance, &|_| Ok(()), &seeds, &random, &waiting);
+    let end = tokio::time::timeout(Duration::from_secs(100), settling).await;
+    assert!(end.is_err(), "{end:?}");
+    let reason = waiting.reason().expect("it waits");
+    assert!(reason.contains("clock") && !reason.contains("secret"), "{reason}");
 }

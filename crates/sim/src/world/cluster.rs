@@ -190,14 +190,6 @@ impl Cluster {
                     self.note(format_args!("{} stops: it was given up", self.machines[at].name));
                     self.crash(at, End::Kill);
                 }
-                // A call of a joining node was under way as the clocks jumped. Its service manager starts it again.
-                Some(Failure::Unexpected(why))
-                    if self.scale.features.clock_jumps && why.contains("join: the call's date") =>
-                {
-                    self.note(format_args!("{} restarts: {why}", self.machines[at].name));
-                    self.crash(at, End::Kill);
-                    self.restart(at);
-                }
                 Some(Failure::Unexpected(why)) => {
                     return Err(format!("{} stops: {why}", self.machines[at].name));
                 }
