@@ -11,6 +11,7 @@ const REQUIRED: &[&str] = &[
     "node replaced at another address",
     "store followed a clock jump",
     "version kept by a long retention",
+    "lock outlasted a clock jump",
     "backup restored",
     "salvage restored",
     "restored version expired once resumed",

@@ -1,6 +1,7 @@
 //! One run: a seed, from nothing to a verdict.
 
 use crate::determinism;
+use crate::faults::last_jump::{self, RETURN_LIMIT};
 use crate::faults::{DiskPace, Trouble, below, forming};
 use crate::invariants::{EqualStates, Invariants};
 use crate::liveness::{self, End};
@@ -27,8 +28,6 @@ const FORM_LIMIT: Duration = Duration::from_secs(60);
 /// Clients go on for so long after the last fault, and have so long to end.
 const CALM: Duration = Duration::from_secs(3);
 const END_LIMIT: Duration = Duration::from_secs(90);
-/// Once all clocks are right, the store notices that within this time.
-const RETURN_LIMIT: Duration = Duration::from_secs(40);
 /// A silent node's shards are rebuilt, and the node is given up, within this time.
 const LOST_LIMIT: Duration = Duration::from_secs(150);
 /// So often an operator looks for nodes that were given up.
@@ -76,7 +75,8 @@ pub fn run(seed: u64, mutant: Option<Mutant>, groups: Option<NonZeroU16>) -> Rep
     let (delays, of_disks) = (random.fork(), pace.clone());
     let _one = OneThread::begin(move || of_disks.next(&delays));
     let mut run = Run::new(Cluster::start(seed, scale.clone(), mutant, &random.fork()), seed);
-    let verdict = run.all(&random, pace.clone()).and_then(|()| run.restore(&pace));
+    let verdict =
+        run.all(&random, pace.clone()).and_then(|()| run.restore(&pace)).and_then(|()| run.jump_clocks());
     let cluster = &run.cluster;
     cluster.note(format_args!("verdict: {verdict:?}"));
     Report {
@@ -140,13 +140,24 @@ impl Run {
         self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)?;
         self.until(LOST_LIMIT, "every machine has a node that takes part", Cluster::is_complete)?;
         self.audit()?;
+        self.check_final_rows()?;
+        esker_checker::check(&self.cluster.oracle.history()).map_err(|error| error.to_string())
+    }
+
+    fn check_final_rows(&mut self) -> Result<(), String> {
         let agreed = |cluster: &Cluster| EqualStates::default().all_equal(cluster).is_ok();
         self.until(AGREE_LIMIT, "all machines have applied the same entries", agreed).map_err(|error| {
             let why = EqualStates::default().all_equal(&self.cluster).err();
             why.map_or(error.clone(), |why| format!("{error}: {why}"))
         })?;
-        self.invariants.end(&self.cluster)?;
-        esker_checker::check(&self.cluster.oracle.history()).map_err(|error| error.to_string())
+        self.invariants.end(&self.cluster)
+    }
+
+    fn jump_clocks(&mut self) -> Result<(), String> {
+        if !self.cluster.scale.features.last_jump {
+            return Ok(());
+        }
+        self.check_aside("time-server", last_jump::run(self.cluster.steady.clone()))
     }
 
     fn form(&mut self, random: &SeededRandom) -> Result<(), String> {
@@ -206,8 +217,15 @@ impl Run {
         restore::run(&original.plan.vault, &run.cluster, random)?;
         run.until(FORM_LIMIT, "all nodes run", Cluster::is_complete)
             .and_then(|()| run.check_aside("gateway", judge::run(run.cluster.steady.clone())))
+            .and_then(|()| run.check_final_rows())
             .map_err(|wrong| format!("in the restored store, {wrong}"))?;
-        original.oracle.saw(if rescue == Rescue::Backup { "backup restored" } else { "salvage restored" });
+        if original.plan.vault.covers_anything() {
+            original.oracle.saw(if rescue == Rescue::Backup {
+                "backup restored"
+            } else {
+                "salvage restored"
+            });
+        }
         if run.cluster.oracle.counts().contains_key("version expired") {
             original.oracle.saw("restored version expired once resumed");
         }

@@ -4,6 +4,7 @@ mod ambush;
 mod disks;
 pub mod forming;
 mod kinds;
+pub mod last_jump;
 mod rot;
 mod slow_bodies;
 mod small_disks;

@@ -9,9 +9,7 @@ use std::time::Duration;
 
 /// Beyond the reserve, and what a node without data takes.
 const ROOM_BYTES: [u64; 4] = [256 << 10, 512 << 10, 1 << 20, 2 << 20];
-/// With less room than this, one value may fill a disk between two looks.
-const LOW_BYTES: u64 = 512 << 10;
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const SIZING_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The sizes of a cluster's disks.
 #[derive(Default)]
@@ -26,25 +24,30 @@ pub(super) struct SmallDisks {
 impl SmallDisks {
     /// Gives new machines a size, and notes the disks that have filled up.
     pub(super) fn step(&mut self, cluster: &Cluster, random: &SeededRandom) {
-        if !cluster.scale.features.small_disks || cluster.elapsed() < self.due {
+        if !cluster.scale.features.small_disks {
             return;
         }
-        self.due = cluster.elapsed() + LOOK_INTERVAL;
+        if self.due <= cluster.elapsed() {
+            self.size_new(cluster, random);
+        }
+        // At every step, since a node may drop events as soon as its reserve is touched.
+        for (machine, was_full) in cluster.machines.iter().zip(&mut self.is_full) {
+            let is_full = machine.size().is_some_and(|size| machine.used_bytes() + DISK_RESERVE_BYTES > size);
+            if !std::mem::replace(was_full, is_full) && is_full {
+                cluster.note(format_args!("--- the disk of {} is full", machine.name));
+                cluster.oracle.saw(DISK_FULL);
+            }
+        }
+    }
+
+    fn size_new(&mut self, cluster: &Cluster, random: &SeededRandom) {
+        self.due = cluster.elapsed() + SIZING_INTERVAL;
         let base = *self
             .base_bytes
             .get_or_insert_with(|| cluster.machines.iter().map(|it| it.used_bytes()).fold(0, u64::max));
         for machine in &cluster.machines[self.is_full.len()..] {
             machine.resize(Some(base + DISK_RESERVE_BYTES + pick(random, &ROOM_BYTES)));
             self.is_full.push(false);
-        }
-        for (machine, was_full) in cluster.machines.iter().zip(&mut self.is_full) {
-            let is_full = machine
-                .size()
-                .is_some_and(|size| machine.used_bytes() + DISK_RESERVE_BYTES + LOW_BYTES > size);
-            if !std::mem::replace(was_full, is_full) && is_full {
-                cluster.note(format_args!("--- the disk of {} is nearly full", machine.name));
-                cluster.oracle.saw(DISK_FULL);
-            }
         }
     }
 

@@ -17,7 +17,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Expiry {
     /// The last applied entry at the last look.
     applied: Bytes,
-    /// The latest time by which a version may have been removed until then.
+    /// The group's time then, as far as it was believable. It falls when a jump is corrected.
+    bound: Timestamp,
+    /// The latest time by which a version may have been removed between the last two looks.
     time: Timestamp,
     /// Every version that it ever had.
     seen: BTreeMap<Sequence, VersionEntry>,
@@ -37,7 +39,8 @@ impl Expiry {
             return Ok(());
         };
         let Some(versions) = rows.versions(bucket)? else { return Ok(()) };
-        self.time = self.time.max(rows.time().min(cluster.time.latest_believable()));
+        let bound = rows.time().min(cluster.time.latest_believable());
+        (self.time, self.bound) = (bound.max(self.bound), bound);
         self.applied = rows.applied;
         let before = std::mem::replace(&mut self.present, versions.iter().map(|it| it.sequence).collect());
         self.seen.extend(versions.into_iter().map(|version| (version.sequence, version)));

@@ -15,6 +15,12 @@ use esker_types::{BucketId, FormatLevel, GroupId, Moment, VersionId};
 /// # Errors
 /// What does not hold.
 pub(super) fn check(cluster: &Cluster) -> Result<(), String> {
+    let directory =
+        MachineRows::newest(&cluster.machines, GroupId::DIRECTORY).ok_or("no machine has rows")?;
+    // Nobody upgrades a restored store that was saved at an older level.
+    if cluster.scale.is_restored && esker_index::level(&directory).is_ok_and(|it| it < FormatLevel::NEWEST) {
+        return Ok(());
+    }
     MachineRows::groups(&cluster.machines).into_iter().try_for_each(|group| level(cluster, group))?;
     let (bucket, rows) = MachineRows::of_bucket(&cluster.machines, BUCKET)?.ok_or("the bucket is gone")?;
     let versions = rows.versions(bucket)?.ok_or("the bucket is gone from its group")?;
@@ -65,7 +71,9 @@ fn usage(
     let answer = rows.ask(&GetUsage { bucket, limit: 0 })?;
     let Some(report) = &answer else { return Err(format!("usage is {answer:?}")) };
     let total = report.total;
-    let counted = (total.current.count + total.noncurrent.count + total.markers, total.bytes());
+    // Only the original's open uploads have been aborted.
+    let open_bytes = if cluster.scale.is_restored { total.uploads.bytes } else { 0 };
+    let counted = (total.current.count + total.noncurrent.count + total.markers, total.bytes() - open_bytes);
     if !report.is_complete || counted != listed {
         return Err(format!("the bucket has {listed:?} versions and bytes, and counts {report:?}"));
     }

@@ -55,6 +55,10 @@ impl Contents {
         missing.map(|(place, entry)| format!("{place:?} with {entry:?}"))
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn has_versions_in(&self, bucket: &str) -> bool {
         self.0.keys().any(|(name, ..)| *name == bucket)
     }

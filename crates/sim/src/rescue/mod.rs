@@ -45,6 +45,11 @@ struct State {
 }
 
 impl Vault {
+    /// Whether there is any version that a restored store must have.
+    pub fn covers_anything(&self) -> bool {
+        !self.state().covered.is_empty()
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -41,10 +41,12 @@ pub fn run(cluster: &Cluster) -> Result<(), String> {
     vault.state().covered.keep_common(&Contents::of(plan)?);
     let survivors = std::mem::take(&mut vault.state().survivors);
     for machine in survivors {
+        let was_joining = !machine.is_member();
+        let is_excused = |error: &str| was_joining && NOTHING_THERE.iter().any(|it| error.contains(it));
         let command = Command::Salvage(arguments(""), given(node::settings(&machine, plan)));
         let saved = offline(command.run_on(&stopped(&machine, plan, vault)));
         cluster.note(format_args!("operator: esker salvage on {}: {saved:?}", machine.name));
-        if let Some(error) = saved.err().filter(|error| NOTHING_THERE.iter().all(|it| !error.contains(it))) {
+        if let Some(error) = saved.err().filter(|error| !is_excused(error)) {
             return Err(format!("{} can't be salvaged: {error}", machine.name));
         }
     }

@@ -6,7 +6,7 @@ use super::CLIENT;
 use crate::clients::content::value_of;
 use crate::clients::{Session, WriteOptions, key};
 use crate::world::clock::{DAY_MILLIS, SimTime};
-use crate::world::gateway::{Gateway, await_level};
+use crate::world::gateway::{Gateway, PAUSE, await_level};
 use esker_env::{Random as _, SeededRandom};
 use esker_index::query::VersionEntry;
 use esker_s3::lifecycle::{LifecycleConfiguration, TransitionMinimum};
@@ -14,7 +14,7 @@ use esker_s3::xml::read::lifecycle_rules;
 use esker_types::{BucketLock, FormatLevel, LegalHold, Retention, RetentionMode, Timestamp, VersionLock};
 use std::num::NonZeroU32;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// The bucket's name.
 pub const BUCKET: &str = "expiring";
@@ -29,6 +29,8 @@ const VALUE_BYTES_MAX: usize = 32 << 10;
 const RETENTION_MILLIS: std::ops::Range<u64> = 2_000..6_000;
 /// Longer than the invariant takes between two looks, so that it sees each version.
 const PAUSE_MILLIS: std::ops::Range<u64> = 200..800;
+/// Once nothing fails, a deletion is decided within this time.
+const REFUSAL_LIMIT: Duration = Duration::from_secs(20);
 
 pub(super) async fn run(host: &Gateway, session: &Session) {
     if !host.plan.scale.features.lifecycle {
@@ -67,15 +69,15 @@ fn draw_lock(host: &Gateway, now: Option<Timestamp>) -> VersionLock {
         0 => VersionLock { retention: None, legal_hold: Some(LegalHold::On) },
         1 => VersionLock { retention: retention(RetentionMode::Compliance), legal_hold: None },
         2 => VersionLock { retention: retention(RetentionMode::Governance), legal_hold: None },
-        3..6 if host.plan.scale.features.clock_jumps => {
-            let until = host.time.now().plus_millis(365 * DAY_MILLIS);
-            VersionLock {
-                retention: Some(Retention { mode: RetentionMode::Compliance, until }),
-                legal_hold: None,
-            }
-        }
+        3..6 if host.plan.scale.features.clock_jumps => lock_for_a_year(&host.time),
         _ => VersionLock::default(),
     }
+}
+
+/// A lock that outlasts the run, but not a jump of two years.
+pub(crate) fn lock_for_a_year(time: &SimTime) -> VersionLock {
+    let until = time.now().plus_millis(365 * DAY_MILLIS);
+    VersionLock { retention: Some(Retention { mode: RetentionMode::Compliance, until }), legal_hold: None }
 }
 
 fn within(random: &SeededRandom, range: std::ops::Range<u64>) -> u64 {
@@ -104,21 +106,27 @@ pub async fn unexpired(session: &Session, time: &SimTime) -> Result<Option<Strin
 /// Tries to delete the versions whose retention outlasts the run.
 ///
 /// # Errors
-/// That succeeds, or the bucket can't be listed.
+/// A lock does not refuse that, or the bucket can't be listed.
 pub async fn retentions_hold(session: &Session, time: &SimTime) -> Result<(), String> {
     let session = &session.in_bucket(BUCKET);
     let versions = session.versions().await.map_err(|error| error.to_string())?;
     for version in versions.iter().filter(|version| is_retained(session, version, time)) {
-        if session
-            .delete(&version.key, Some(version.record.id.clone()), &session.options(CLIENT))
-            .await
-            .is_ok()
-        {
-            return Err(format!("{version:?} was deleted, although it is locked"));
-        }
+        lock_refuses(session, version).await?;
         session.oracle.saw("version kept by a long retention");
     }
     Ok(())
+}
+
+/// Tries to delete a version until the store decides. Only the lock's own refusal shows that it holds.
+pub(crate) async fn lock_refuses(session: &Session, version: &VersionEntry) -> Result<(), String> {
+    let end = Instant::now() + REFUSAL_LIMIT;
+    loop {
+        match session.delete(&version.key, Some(version.record.id.clone()), &session.options(CLIENT)).await {
+            Err(error) if error.message.contains("protected by object lock") => return Ok(()),
+            Err(error) if error.status().is_server_error() && Instant::now() < end => sleep(PAUSE).await,
+            other => return Err(format!("{version:?} is locked, but deleting it gave {other:?}")),
+        }
+    }
 }
 
 fn is_retained(session: &Session, version: &VersionEntry, time: &SimTime) -> bool {

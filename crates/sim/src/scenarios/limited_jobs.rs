@@ -63,8 +63,8 @@ pub(super) async fn run(root: &S3Client, session: &Session) {
 async fn create_user(root: &S3Client) -> Result<S3Client, Failure> {
     let (name, folder) = (new_name(&root.host), format!("arn:aws:s3:::{BUCKET}/{DENIED}*"));
     let allow = json!({ "Effect": "Allow", "Action": "s3:*", "Resource": "*" });
-    let deny =
-        json!({ "Effect": "Deny", "Action": ["s3:GetObject", "s3:DeleteObjectVersion"], "Resource": folder });
+    let deletion = root.host.plan.scale.features.denied_deletion;
+    let deny = json!({ "Effect": "Deny", "Action": ["s3:GetObject", deletion], "Resource": folder });
     let policy = json!({ "Version": "2012-10-17", "Statement": [allow, deny] }).to_string();
     root.iam("CreateUser", &[("UserName", &name)]).await?;
     root.iam("PutUserPolicy", &[("UserName", &name), ("PolicyName", "p"), ("PolicyDocument", &policy)])

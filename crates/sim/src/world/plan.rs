@@ -57,6 +57,8 @@ pub struct Features {
     pub emptied_versions: Option<usize>,
     /// Whether a user with a Deny runs a batch job and an `empty` job.
     pub limited_jobs: bool,
+    /// The action by which that Deny forbids deletions.
+    pub denied_deletion: &'static str,
     /// Whether a bucket is imported.
     pub import: bool,
     /// Whether that import is abandoned once, whatever the ending.
@@ -79,6 +81,8 @@ pub struct Features {
     pub revocations: bool,
     /// Whether jumps of all clocks are among the faults.
     pub clock_jumps: bool,
+    /// Whether the run ends with a jump past the end of a lock.
+    pub last_jump: bool,
     /// Whether the disks are so small that they fill up.
     pub small_disks: bool,
     /// So many of the first machines at a time are the `--disk`s of one process.
@@ -111,6 +115,7 @@ impl Features {
                 other => (other < 5).then_some(emptying::FEW_VERSIONS),
             },
             limited_jobs: is_sound && card("batch") < 2,
+            denied_deletion: if card("batch") == 0 { "s3:DeleteObject" } else { "s3:DeleteObjectVersion" },
             import: is_sound && card("import") < 3,
             abandons_import: card("import") == 0,
             catches_up_import: card("import") == 1,
@@ -122,6 +127,7 @@ impl Features {
             namesakes: has_tenants && card("namesakes") < 7,
             revocations: has_tenants && card("revocations") < 8,
             clock_jumps: mutant.is_none_or(|mutant| mutant == Mutant::TrustClocks) && card("clocks") < 4,
+            last_jump: is_sound && card("clocks") < 4,
             small_disks: is_sound && card("capacity") < 2,
             disks_per_process: match card("disks") {
                 0 if is_sound => usize::MAX,
