@@ -59,8 +59,8 @@ async fn bench_every_load_runs_verified_and_leaves_nothing() {
     for (workload, kinds) in LOADS {
         let report = directory.path().join(format!("{workload}.jsonl"));
         let sizes = ["--size", "0:5,1B-20KiB:90,300KiB:5", "--range", "3KiB"];
-        // An upload has 10 MiB, which a busy machine does not always store in a second.
-        let duration = if workload == "multipart" { "4s" } else { "1s" };
+        // In a second, a busy machine does not always store an upload of 10 MiB, or enough versions of a key to delete one.
+        let duration = if ["multipart", "version-churn"].contains(&workload) { "4s" } else { "1s" };
         let parts = ["--parts", "2", "--part-size", "5MiB", "--duration", duration, "--versions", "3"];
         let shown = run(bench(&server, workload, &report, &sizes).args(parts)).success();
         let end = end(&report);
