@@ -67,6 +67,9 @@ pub struct VoteReply {
     /// Empty for none.
     #[prost(bytes = "bytes", tag = "3")]
     pub last_log_id: ::prost::bytes::Bytes,
+    /// Only in a pre-vote's reply, and only from a node that is no voter: its last committed entry.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub non_voter_committed: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotMessage {

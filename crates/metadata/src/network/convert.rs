@@ -92,6 +92,7 @@ pub(crate) fn vote_reply(reply: &VoteResponse<TypeConfig>) -> proto::VoteReply {
         vote: reply.vote.encode(),
         granted: reply.vote_granted,
         last_log_id: encode_option(reply.last_log_id.as_ref()),
+        ..proto::VoteReply::default()
     }
 }
 

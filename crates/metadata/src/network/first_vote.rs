@@ -11,17 +11,22 @@
 //! ends before one of those. To refuse a vote is always safe, and whoever has the longest log can win the next election.
 //! This helps only if a node that has the write runs: restoring a single node remains a mistake.
 //!
+//! A node that missed a change of membership also asks former voters. They can't win an election, so their uncommitted
+//! entries must not block one: only their committed entries count.
+//!
 //! A node whose index was damaged and made anew may have lost the end of its log, too, and no rows are left to show it. So
 //! it neither votes nor stands until all other voters have said where their logs end, or a leader has given it everything.
 
 use std::sync::Weak;
 use std::time::Duration;
 
+use bytes::Bytes;
 use esker_types::NodeId;
 use futures::future::join_all;
 use openraft::raft::VoteRequest;
 use tonic::Status;
 
+use crate::codec::{decode_option, encode_option};
 use crate::network::{Link, convert};
 use crate::node::Group;
 use crate::types::{LogId, Peer, TypeConfig, Vote};
@@ -42,6 +47,15 @@ pub(super) async fn check(group: &Group, candidate: &VoteRequest<TypeConfig>) ->
         ));
     }
     Ok(())
+}
+
+/// This replica's last committed entry if it is no voter, or else nothing.
+pub(super) fn non_voter_committed(group: &Group) -> Bytes {
+    let committed = group.observe().look(|metrics| {
+        let is_voter = metrics.membership_config.membership().voter_ids().any(|id| id == group.node().0);
+        metrics.local_committed.max(metrics.last_applied).filter(|_| !is_voter)
+    });
+    encode_option(committed.as_ref())
 }
 
 /// Lets a replica whose engine is new stand for election once it is known that its log is whole.
@@ -93,8 +107,9 @@ async fn last_log_id(
 ) -> Option<Option<LogId>> {
     let mut client = group.peers().client(group.id(), node, &peer.address, Link::Replication).ok()?;
     let asked = client.pre_vote(convert::vote_request(question));
-    let answer = tokio::time::timeout(patience(group), asked).await.ok()?.ok()?;
-    Some(convert::read_vote_reply(answer.into_inner()).ok()?.last_log_id)
+    let answer = tokio::time::timeout(patience(group), asked).await.ok()?.ok()?.into_inner();
+    let committed: Option<LogId> = decode_option(answer.non_voter_committed.clone()).ok()?;
+    Some(committed.or(convert::read_vote_reply(answer).ok()?.last_log_id))
 }
 
 /// The candidate gives up after about three quarters of an election timeout.

@@ -141,7 +141,8 @@ impl raft_server::Raft for RaftService {
     ) -> Result<Response<proto::VoteReply>, Status> {
         let (group, candidate) = self.route_candidate(request).await?;
         let reply = group.raft().pre_vote(candidate).await.map_err(stopped)?;
-        Ok(Response::new(convert::vote_reply(&reply)))
+        let non_voter_committed = first_vote::non_voter_committed(&group);
+        Ok(Response::new(proto::VoteReply { non_voter_committed, ..convert::vote_reply(&reply) }))
     }
 
     async fn install_snapshot(

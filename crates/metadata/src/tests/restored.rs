@@ -1,5 +1,6 @@
 //! Voters that have forgotten what they acknowledged, as after a restored backup or a disk that lied about its syncs.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use esker_types::BucketId;
@@ -11,9 +12,9 @@ use crate::node::are_two;
 use crate::proto::{AppendRequest, VoteRequest, append_reply};
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
-use crate::tests::support::{Client, GROUP, PATIENCE, until};
+use crate::tests::support::{Client, GROUP, PATIENCE, put, until};
 use crate::types::{LeaderId, Vote};
-use crate::{GroupStatus, Role, Settings};
+use crate::{Formation, GroupStatus, Peer, Role, Settings};
 
 async fn wait(client: &Client, what: &str, wanted: impl FnMut(&GroupStatus) -> bool) {
     let reached = tokio::time::timeout(PATIENCE, client.0.wait_for(GROUP, wanted)).await;
@@ -202,6 +203,41 @@ async fn a_restored_voter_has_not_caught_up_with_a_leader_that_got_no_further_th
     let refused = ask(away).vote(candidate).await.expect_err("it would lose the write");
     assert!(refused.message().contains("longer log"), "{refused}");
     kill_all(cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_uncommitted_entries_of_a_demoted_node_block_no_election() {
+    let mut cluster = Cluster::form_on(Machine::simulated, patient).await;
+    let bucket = cluster.client(0).create_bucket("alpha").await;
+    let leader = cluster.leader().await;
+    let [away, demoted] = [1, 2].map(|next| (leader + next) % 3);
+    cluster.client(away).wait_applied(cluster.client(leader).applied()).await;
+    cluster.kill(away).await;
+    let promoted = cluster.add(Formation::Wait).await;
+    {
+        let group = cluster.client(leader).0.group(GROUP).unwrap();
+        let peer = Peer { address: cluster.addresses[promoted].to_string() };
+        group.raft().add_learner(node_id(promoted).0, peer, true).await.unwrap();
+        let voters = BTreeSet::from([leader, away, promoted].map(|at| node_id(at).0));
+        group.raft().change_membership(voters, true).await.unwrap();
+    }
+    // Until it knows that the change is committed, it may still stand itself.
+    cluster.client(demoted).wait_applied(cluster.client(leader).applied()).await;
+
+    cluster.cuts.cut(node_id(leader), node_id(promoted));
+    let log_end =
+        |at: usize| cluster.client(at).0.group(GROUP).unwrap().observe().look(|it| it.last_log_index);
+    let (client, before) = (cluster.client(leader), log_end(leader));
+    let proposing = tokio::spawn(async move { client.propose(put(bucket, "uncommitted")).await.is_ok() });
+    until("only the demoted node gets the entry", async || log_end(demoted) > before).await;
+    proposing.abort();
+    cluster.kill(leader).await;
+
+    cluster.start(away).await;
+    assert_eq!(cluster.leader_of(&[away, promoted]).await, promoted);
+    for at in cluster.running() {
+        cluster.kill(at).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
