@@ -3,7 +3,7 @@
 use crate::arrival::Arrival;
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
-use esker_iam::{Caller, IdentityKey, RootKey, RootKeyDigest, SessionError};
+use esker_iam::{Caller, Directory, IdentityKey, RootKey, RootKeyDigest, SessionError};
 use esker_objects::authorize::{Actor, Authenticated, Identity, SignedBy};
 use esker_objects::cache::Generations;
 use esker_objects::identities::Identities;
@@ -13,7 +13,7 @@ use esker_s3::auth::{
 use esker_s3::form::Form;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 use hyper::http::header;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -115,6 +115,9 @@ struct Known {
     expires: Option<Timestamp>,
 }
 
+/// A secret key of root, and what sessions know its pair by.
+type RootSecret = (SecretKey, Arc<RootKeyDigest>);
+
 /// A derived key is only good for the secret that it was derived from.
 type CachedKey = (SecretKey, SigningKey);
 
@@ -186,7 +189,7 @@ impl Authenticator {
         now: Timestamp,
     ) -> Result<KeyHolder, S3Error> {
         let Known { secret, caller, expires } = self.known(access_key, token, now, 0)?;
-        let others = self.secrets_of_root(access_key, now).skip(1);
+        let others = self.secrets_of_root(access_key, now).skip(1).map(|(secret, _)| secret);
         let secrets = std::iter::once(secret).chain(others).collect();
         Ok(KeyHolder { caller, secrets, expires, identity_key: self.identities.key()? })
     }
@@ -325,12 +328,12 @@ impl Authenticator {
         turn: usize,
     ) -> Result<Known, S3Error> {
         let unknown = || S3Error::new(ErrorCode::InvalidAccessKeyId).with_extra("AWSAccessKeyId", access_key);
-        if let Some(secret) = self.secret_of_root(access_key, now, turn)? {
+        if let Some((secret, pair)) = self.secret_of_root(access_key, now, turn)? {
             if session_token.is_some() {
                 return Err(ErrorCode::InvalidToken.into());
             }
-            let root_key = Some(RootKeyDigest::new(access_key, &secret.0));
-            let caller = Arc::new(Caller { root_key, ..Caller::root(self.identities.first_account()) });
+            let caller =
+                Arc::new(Caller { root_key: Some(pair), ..Caller::root(self.identities.first_account()) });
             return Ok(Known { secret, caller, expires: None });
         }
         let directory = self.identities.current()?;
@@ -341,7 +344,7 @@ impl Authenticator {
                 SessionError::Invalid => ErrorCode::InvalidToken.into(),
                 SessionError::Ended => unknown(),
             })?;
-            if session.caller.root_key.as_ref().is_some_and(|pair| !self.is_in_force(pair, now)) {
+            if session.is_of_root && !self.is_in_force(session.caller.root_key.as_deref(), &directory, now) {
                 return Err(unknown());
             }
             return Ok(Known {
@@ -361,13 +364,24 @@ impl Authenticator {
         Ok(Known { secret: SecretKey(secret), caller, expires: None })
     }
 
-    /// Whether root could sign with this pair.
-    fn is_in_force(&self, pair: &RootKeyDigest, now: Timestamp) -> bool {
+    /// Whether root could still sign with the pair that obtained a session.
+    fn is_in_force(&self, pair: Option<&RootKeyDigest>, directory: &Directory, now: Timestamp) -> bool {
+        let has_ended = |is_meant: &dyn Fn(&RootKey) -> bool| {
+            directory.root_keys().is_some_and(|keys| keys.ended(now).any(is_meant))
+        };
+        // Released nodes must read the tokens of earlier levels, so those name no pair. It may be any that has ended.
+        let Some(pair) = pair else {
+            return self.identities.level() < FormatLevel::Six || !has_ended(&|_| true);
+        };
         let access_key = &pair.access_key;
-        self.secrets_of_root(access_key, now).any(|secret| RootKeyDigest::new(access_key, &secret.0) == *pair)
+        self.secrets_of_root(access_key, now).any(|(secret, digest)| {
+            // A node's own pair gets its id only when the cluster adopts it.
+            let is_adopted = || RootKeyDigest::without_id(access_key, &secret.0) == *pair;
+            *digest == *pair || (is_adopted() && !has_ended(&|ended| ended.access_key == *access_key))
+        })
     }
 
-    fn secrets_of_root(&self, access_key: &str, now: Timestamp) -> impl Iterator<Item = SecretKey> {
+    fn secrets_of_root(&self, access_key: &str, now: Timestamp) -> impl Iterator<Item = RootSecret> {
         (0..).map_while(move |turn| self.secret_of_root(access_key, now, turn).ok().flatten())
     }
 
@@ -381,8 +395,12 @@ impl Authenticator {
         access_key: &str,
         now: Timestamp,
         turn: usize,
-    ) -> Result<Option<SecretKey>, S3Error> {
-        let own = || self.credentials.lookup(access_key).filter(|_| turn == 0).map(|own| own.secret);
+    ) -> Result<Option<RootSecret>, S3Error> {
+        let own = || {
+            let Credential { secret, .. } = self.credentials.lookup(access_key).filter(|_| turn == 0)?;
+            let pair = Arc::new(RootKeyDigest::without_id(access_key, &secret.0));
+            Some((secret, pair))
+        };
         let directory = self.identities.latest();
         let Some(keys) = directory.root_keys() else { return Ok(own()) };
         let is_meant = |pair: &&RootKey| pair.access_key == access_key && pair.is_valid_at(now);
@@ -406,7 +424,8 @@ impl Authenticator {
             (Err(_), Some(own)) if !is_suspect() => return Ok(Some(own)),
             (Err(error), _) => return Err(error),
         };
-        Ok(pairs.filter_map(|pair| pair.secret(&key)).nth(turn).map(SecretKey::new))
+        let opened = pairs.filter_map(|pair| pair.open(&key)).nth(turn);
+        Ok(opened.map(|(secret, pair)| (SecretKey::new(secret), Arc::clone(pair))))
     }
 
     fn signing_key(

@@ -10,7 +10,7 @@ use esker_types::{FormatLevel, Timestamp};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 /// Half of what a row can hold, and enough for some 300 pairs.
 const RETIRED_BYTES_MAX: usize = 64 << 10;
@@ -45,8 +45,8 @@ pub struct RootKey {
     opened: Opened,
 }
 
-/// Identifies a pair by its content, so it also fits one that only a node's settings have. It must never be stored unsealed: a
-/// short secret could be guessed from its digest.
+/// Identifies a pair by its content and its id, so that keys which are set again after they ended count as another pair. It must
+/// never be stored unsealed: a short secret could be guessed from its digest.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RootKeyDigest {
@@ -57,9 +57,13 @@ pub struct RootKeyDigest {
 }
 
 impl RootKeyDigest {
-    /// That of this pair.
-    pub fn new(access_key: &str, secret_key: &str) -> RootKeyDigest {
-        let digest = digest(&SHA256, secret_key.as_bytes()).as_ref()[..16].to_vec();
+    /// That of a pair which only a node's settings have, and which therefore has no id.
+    pub fn without_id(access_key: &str, secret_key: &str) -> RootKeyDigest {
+        RootKeyDigest::new("", access_key, secret_key)
+    }
+
+    fn new(id: &str, access_key: &str, secret_key: &str) -> RootKeyDigest {
+        let digest = digest(&SHA256, [id, secret_key].concat().as_bytes()).as_ref()[..16].to_vec();
         RootKeyDigest { access_key: access_key.to_owned(), digest }
     }
 }
@@ -70,9 +74,9 @@ impl fmt::Debug for RootKeyDigest {
     }
 }
 
-/// The secret key once it was needed, since each request needs it.
+/// The secret key and the digest once they were needed, since each request needs them.
 #[derive(Clone, Default)]
-struct Opened(OnceLock<Option<String>>);
+struct Opened(OnceLock<Option<(String, Arc<RootKeyDigest>)>>);
 
 impl fmt::Debug for Opened {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -109,8 +113,18 @@ impl RootKey {
 
     /// The secret key. `None`: it was sealed with another key than the cluster's.
     pub fn secret(&self, key: &IdentityKey) -> Option<&str> {
-        let open = || String::from_utf8(key.open(Purpose::RootKey, &self.access_key, &self.secret)?).ok();
-        self.opened.0.get_or_init(open).as_deref()
+        self.open(key).map(|(secret, _)| secret)
+    }
+
+    /// The [secret key](Self::secret), and what sessions know the pair by.
+    pub fn open(&self, key: &IdentityKey) -> Option<(&str, &Arc<RootKeyDigest>)> {
+        let open = || {
+            let secret =
+                String::from_utf8(key.open(Purpose::RootKey, &self.access_key, &self.secret)?).ok()?;
+            let digest = RootKeyDigest::new(&self.id, &self.access_key, &secret);
+            Some((secret, Arc::new(digest)))
+        };
+        self.opened.0.get_or_init(open).as_ref().map(|(secret, digest)| (secret.as_str(), digest))
     }
 
     /// When it ends, if another pair took its place.

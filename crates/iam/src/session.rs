@@ -127,6 +127,8 @@ pub struct Session {
     pub caller: Arc<Caller>,
     /// When it ends.
     pub expires: Timestamp,
+    /// Whether root obtained it. Only from format level 6 on does [`Caller::root_key`] say with which pair.
+    pub is_of_root: bool,
 }
 
 /// Why a session token doesn't count.
@@ -163,10 +165,19 @@ pub fn session(
         return Err(SessionError::Expired);
     }
     let caller = caller(directory, &token, now).ok_or(SessionError::Ended)?;
-    Ok(Session { secret: token.secret, caller: Arc::new(caller), expires })
+    Ok(Session { is_of_root: token.whose.is_root(), secret: token.secret, caller: Arc::new(caller), expires })
 }
 
 impl Whose {
+    /// Only the first account's root has lasting keys, so every session of any account's root began with one of its pairs.
+    fn is_root(&self) -> bool {
+        match self {
+            Whose::Root(_) => true,
+            Whose::User(_) | Whose::Role(_) => false,
+            Whose::Federated(federation) => federation.issuer.is_root(),
+        }
+    }
+
     fn caller(&self, directory: &Directory) -> Option<Caller> {
         match self {
             Whose::Root(account) => {
@@ -195,7 +206,7 @@ pub(crate) fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Op
         service_key,
         temporary: Some(TemporaryKey { issued: token.issued.into(), with_mfa: token.with_mfa }),
         signer: Some(Signer::session(token)),
-        root_key: token.root_key.clone(),
+        root_key: token.root_key.clone().map(Arc::new),
         ..holder
     })
 }

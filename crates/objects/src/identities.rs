@@ -120,6 +120,11 @@ impl Identities {
         Arc::clone(self.known.read().unwrap_or_else(PoisonError::into_inner).directory.first_account())
     }
 
+    /// The format level of identities, as far as it is known.
+    pub fn level(&self) -> FormatLevel {
+        self.metadata.level(GroupId::DIRECTORY)
+    }
+
     /// What is known, however old.
     pub fn latest(&self) -> Directory {
         self.known.read().unwrap_or_else(PoisonError::into_inner).directory.clone()

@@ -122,6 +122,6 @@ fn settings_that_go_back_to_replaced_keys_revive_them_with_a_warning() {
         node.await_line("Ready", PATIENCE);
         node.await_line(if is_revived { "is root again" } else { "from now on" }, PATIENCE);
     }
-    assert_eq!(node.logs().matches("is root again, and unexpired temporary keys").count(), 1);
+    assert_eq!(node.logs().matches("is root again").count(), 1);
     await_works(cluster.nodes(), FIRST, true);
 }

@@ -20,7 +20,10 @@ async fn asked_by(world: &World, keys: &Keys) -> (u16, String) {
 /// Makes these secrets, which all have the access key `admin`, the cluster's.
 async fn agree_on(world: &World, known: u64, secrets: &[(&str, Option<Timestamp>)]) {
     let key = IdentityKey::new([7; 32]);
-    let pairs = secrets.iter().zip(1..).map(|((secret, until), salt)| {
+    let pairs = secrets.iter().enumerate().map(|(at, (secret, until))| {
+        // The salt gives the id, which a pair keeps unless it is set a second time.
+        let repeats = secrets[..at].iter().filter(|earlier| earlier.0 == *secret).count();
+        let salt = secret.bytes().fold(u8::try_from(repeats).unwrap(), u8::wrapping_add);
         let mut pair = RootKey::seal("admin", secret, "a test", &key, [salt; 16]).unwrap();
         until.iter().for_each(|until| pair.end(*until));
         pair
@@ -118,13 +121,37 @@ async fn a_session_of_root_ends_with_the_pair_that_obtained_it() {
 }
 
 #[tokio::test]
-async fn tokens_that_released_nodes_must_read_name_no_pair_and_last_until_they_expire() {
+async fn keys_that_are_set_again_after_they_ended_revive_no_session() {
     let world = World::start().await;
-    world.metadata.raise_level_to(FormatLevel::Five);
-    let sessions = sessions_of(&world, &Keys::root()).await;
     world.metadata.raise_level();
-    agree_on(&world, 0, &[("new", None)]).await;
+    agree_on(&world, 0, &[("first", None)]).await;
+    let sessions = sessions_of(&world, &keys("first")).await;
     expect_of(&world, &sessions, 200).await;
-    world.clock.advance(std::time::Duration::from_secs(3601));
-    expect_of(&world, &sessions, 400).await;
+
+    agree_on(&world, 1, &[("first", Some(world.clock.now())), ("first", None)]).await;
+    expect_of(&world, &sessions, 403).await;
+    expect_of(&world, &sessions_of(&world, &keys("first")).await, 200).await;
+}
+
+#[tokio::test]
+async fn tokens_that_name_no_pair_end_with_any_pair_once_the_upgrade_is_finished() {
+    for ends_before_the_finish in [false, true] {
+        let world = World::start().await;
+        world.metadata.raise_level_to(FormatLevel::Five);
+        agree_on(&world, 0, &[("old", None)]).await;
+        let sessions = sessions_of(&world, &keys("old")).await;
+        if !ends_before_the_finish {
+            world.metadata.raise_level();
+            expect_of(&world, &sessions, 200).await;
+        }
+        agree_on(&world, 1, &[("old", Some(world.clock.now())), ("new", None)]).await;
+        if ends_before_the_finish {
+            // New tokens name no pair either, and must work.
+            world.objects.identities.look_now().await;
+            expect_of(&world, &sessions_of(&world, &keys("new")).await, 200).await;
+            world.metadata.raise_level();
+        }
+        expect_of(&world, &sessions, 403).await;
+        expect_of(&world, &sessions_of(&world, &keys("new")).await, 200).await;
+    }
 }

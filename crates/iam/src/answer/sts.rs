@@ -127,7 +127,7 @@ pub(super) fn credentials(
         policy: limits.policy,
         policies: limits.policies,
         service_key: caller.service_key.as_ref().map(|key| key.name.to_string()),
-        root_key: caller.root_key.clone().filter(|_| ends_with_root_key),
+        root_key: caller.root_key.as_deref().filter(|_| ends_with_root_key).cloned(),
     };
     let bytes_min = request.inputs.number("MinimumSessionTokenSize", 0..=4_096)?.unwrap_or(0) as usize;
     let Some((sealed, percent)) = token.seal(request.context.key, &access_key, entropy.salt(), bytes_min)

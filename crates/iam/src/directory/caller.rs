@@ -29,7 +29,7 @@ pub struct Caller {
     /// The user's key or the temporary key that signed; see [`Signer::of`].
     pub signer: Option<Signer>,
     /// The pair of root's keys that signed, or that the session began with.
-    pub root_key: Option<RootKeyDigest>,
+    pub root_key: Option<Arc<RootKeyDigest>>,
 }
 
 impl Caller {

@@ -152,8 +152,7 @@ impl Settling {
                     tracing::warn!(
                         access_key = keys.access_key,
                         "this node's settings were changed back to root keys that had been replaced or retired. Whoever has them \
-                         is root again, and unexpired temporary keys that they obtained work again. If they may have leaked, \
-                         set new ones and restart"
+                         is root again: if they may have leaked, set new ones and restart"
                     );
                 }
                 Agreement::Own
