@@ -1,10 +1,12 @@
 //! The buckets that operators are told of: those that keep no versions, and those whose group has stopped.
 
+use super::checks::{Unanswered, in_time};
 use super::status::Group;
 use esker_index::query::{DirectoryPage, GetBucket, ListDirectory};
 use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::{GroupId, VersioningState};
-use futures::stream::{self, StreamExt as _};
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use std::future::ready;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -17,22 +19,19 @@ const TOGETHER: usize = 16;
 /// How long it may take. The state of the cluster must not wait for this.
 const TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Their names, in order; none if the index does not answer in time.
-pub(super) async fn without_versions(metadata: &dyn Metadata) -> Vec<String> {
-    timeout(TIME_MAX, look(metadata)).await.unwrap_or_default()
-}
-
-async fn look(metadata: &dyn Metadata) -> Vec<String> {
-    let all = ListDirectory { prefix: String::new(), after: None, limit: BUCKETS_MAX };
-    let Ok(DirectoryPage { entries, .. }) = metadata.ask(GroupId::DIRECTORY, all).await else {
-        return Vec::new();
-    };
-    let looks = entries.into_iter().map(|(name, entry)| async move {
-        let bucket = metadata.ask(entry.group, GetBucket { bucket: entry.id }).await.ok()??;
-        (bucket.versioning != VersioningState::Enabled).then(|| name.to_string())
-    });
-    let names = stream::iter(looks).buffered(TOGETHER).filter_map(std::future::ready);
-    names.take(NAMES_MAX).collect().await
+/// Their names, in order.
+pub(super) async fn without_versions(metadata: &dyn Metadata) -> Result<Vec<String>, Unanswered> {
+    in_time(async {
+        let all = ListDirectory { prefix: String::new(), after: None, limit: BUCKETS_MAX };
+        let entries = metadata.ask(GroupId::DIRECTORY, all).await?.entries;
+        let looks = entries.into_iter().map(|(name, entry)| async move {
+            let bucket = metadata.ask(entry.group, GetBucket { bucket: entry.id }).await?;
+            Ok(bucket.filter(|it| it.versioning != VersioningState::Enabled).map(|_| name.to_string()))
+        });
+        let names = stream::iter(looks).buffered(TOGETHER).filter_map(|it| ready(it.transpose()));
+        names.take(NAMES_MAX).try_collect().await
+    })
+    .await
 }
 
 /// Names the buckets of the groups without a quorum, as far as the directory answers in time (scale 6).

@@ -5,6 +5,7 @@ mod address;
 mod agreed;
 mod buckets;
 mod changes;
+mod checks;
 mod disk_control;
 mod disks;
 mod erasure;

@@ -2,11 +2,11 @@
 
 use super::buckets;
 use super::changes::groups_with;
+use super::checks;
 use super::disks;
 use super::erasure;
 use super::problems::{busy_groups, problems};
 use super::redundancy::{redundancy, unknown_stripes, warnings};
-use super::root_keys;
 use super::status::{
     Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, ServerDisk, Settings, Status, Work,
 };
@@ -169,11 +169,9 @@ impl Report {
             index_is_corrupt: self.corrupt_index().is_some(),
             ..Status::default()
         };
+        let Sources { metadata, clock, .. } = &self.sources;
+        let findings = checks::run(&**metadata, &**clock, &mut status).await;
         if status.groups.iter().all(|group| group.quorum) {
-            let Sources { metadata, clock, .. } = &self.sources;
-            status.buckets_without_versioning = buckets::without_versions(&**metadata).await;
-            status.data.unreadable = super::unreadable::count(&**metadata, &open).await;
-            status.several_root_keys = root_keys::several(&**metadata, &**clock).await;
             status.waiting_for_upgrade = super::upgrade::waiting(metadata.level(GroupId::DIRECTORY));
         }
         if let Some(view) = &view {
@@ -186,16 +184,17 @@ impl Report {
             }
             let late = self.late_nodes(view, &status.groups).await;
             let corrupt = self.corrupt_index().is_some().then_some(*node);
-            status.redundancy = redundancy(view, &status, &late, corrupt);
+            status.redundancy =
+                redundancy(view, &status, &late, corrupt).filter(|_| findings.unknown_loss.is_none());
             status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         }
-        status.warnings.extend(super::time::warnings(&self.sources, &status.groups).await);
+        status.warnings.extend(findings.warnings);
         status.warnings.extend(busy_groups(&status));
         status.warnings.extend(disks::warnings(&status));
         status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
         status.problems = problems(&status, &self.sources.address_book.all());
         let unknown = view.as_deref().and_then(|view| unknown_stripes(view, &status));
-        status.problems.extend(unknown);
+        status.problems.extend(unknown.into_iter().chain(findings.unknown_loss));
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();
         status
