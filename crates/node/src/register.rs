@@ -3,7 +3,7 @@
 
 use crate::address_book::AddressBook;
 use crate::control::displaced;
-use crate::forming::{Answer, Peers, Waiting, ask};
+use crate::forming::{Answer, Peers, Waiting, ask, remedy};
 use crate::proposals::Proposals;
 use crate::start_error::StartError;
 use crate::stop::Dismissal;
@@ -125,7 +125,7 @@ impl Registrar {
                 }
                 Answer::Denied(why) => {
                     let why = format!("{address} does not let this node in: {why}");
-                    self.waiting.warn(&format!("{why}. All nodes of a cluster need the same secret"));
+                    self.waiting.warn(&format!("{why}. {}", remedy(&why)));
                     reasons.push(why);
                     continue;
                 }

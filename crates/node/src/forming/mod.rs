@@ -28,6 +28,6 @@ pub(crate) use founding::{Founding, Invitations};
 pub use plan::PlanError;
 pub(crate) use plan::{Plan, PlanStage};
 pub(crate) use seeds::check_seeds;
-pub(crate) use settle::{Peers, ask, exact_address, settle};
+pub(crate) use settle::{Peers, ask, exact_address, remedy, settle};
 pub use settle::{SettleError, Settled};
 pub use waiting::Waiting;

@@ -6,7 +6,7 @@ use super::seeds::check_one_cluster;
 use super::{Answer, Clearance, Decision, Founding, Waiting, decide};
 use crate::settings::Beginning;
 use esker_env::Random;
-use esker_rpc::transport::NodeAddress;
+use esker_rpc::transport::{NodeAddress, WRONG_DATE};
 use esker_rpc::{Control, ControlError, Formation, Hello, JoinStage};
 use esker_storage::Affiliation;
 use esker_types::{ClusterId, FormatLevel, NodeId};
@@ -22,8 +22,6 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 const FORM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Between two rounds of questions.
 const PAUSE: Duration = Duration::from_millis(300);
-/// How a peer refuses a call for its date. Refusals travel only as text.
-const WRONG_DATE: &str = "the call's date is more than a day";
 const TO_UPGRADE: &str =
     "to reach format level 5, which --disk needs: upgrade all its nodes, and run esker admin upgrade finish";
 
@@ -39,16 +37,22 @@ pub(crate) trait Peers: Send + Sync + 'static {
 /// Whether so many founders suffice for the settings, or else why not.
 type Suffice<'a> = dyn Fn(usize) -> Result<(), String> + Sync + 'a;
 
+/// What to do about a peer that denies this node's calls for this reason.
+pub(crate) fn remedy(denial: &str) -> &'static str {
+    if denial.contains(WRONG_DATE) {
+        "Correct the clock that is wrong"
+    } else {
+        "The nodes of a cluster need the same secret (--cluster-secret-file, ESKER_CLUSTER_SECRET)"
+    }
+}
+
 /// Why a node got no cluster.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum SettleError {
     #[error("the cluster: {0}")]
     Founding(#[from] FoundingError),
-    #[error(
-        "{seed} does not let this node join: {why}. The nodes of a cluster need the same secret (--cluster-secret-file, \
-         ESKER_CLUSTER_SECRET)"
-    )]
+    #[error("{seed} does not let this node join: {why}. {}", remedy(.why))]
     Denied { seed: String, why: String },
     #[error(
         "--join names {seed}, which is in cluster {other}, but this node's data belongs to cluster {own}. Stores can't be merged. \
@@ -130,7 +134,7 @@ async fn form(
     for (peer, answer) in &answers {
         // Either may be the one that is wrong, so neither ends.
         if let Answer::Denied(why) = answer {
-            waiting.warn(&format!("{peer} does not let this node in: {why}. All peers need the same secret"));
+            waiting.warn(&format!("{peer} does not let this node in: {why}. {}", remedy(why)));
         }
     }
     own.peers = expanded(&own, &answers);

@@ -255,7 +255,7 @@ async fn a_node_that_joins_with_a_wrong_clock_waits_and_names_the_clock() {
     let (random, waiting, clearance) = (SeededRandom::new(1), Waiting::default(), Clearance::default());
     let join = Beginning::Join(vec!["a:1".to_owned()]);
     let joining = start(&Net::default(), &SimDisk::new(), "b:1", &join, 2);
-    let seeds = Refusing("the call's date is more than a day from this node's clock");
+    let seeds = Refusing(esker_rpc::transport::WRONG_DATE);
     let settling = settle(&joining, &join, &clearance, &|_| Ok(()), &seeds, &random, &waiting);
     let end = tokio::time::timeout(Duration::from_secs(100), settling).await;
     assert!(end.is_err(), "{end:?}");

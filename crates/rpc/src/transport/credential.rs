@@ -25,6 +25,8 @@ const STORAGE: &str = "/esker.storage.v1.Storage/";
 
 /// How every release refuses a call from another cluster.
 pub const OTHER_CLUSTER: &str = "this node belongs to another cluster";
+/// How every release refuses a call for its date.
+pub const WRONG_DATE: &str = "the call's date is more than a day from this node's clock";
 
 /// Means whoever is at the address.
 pub(super) const ANYBODY: NodeId = NodeId(0);
@@ -50,7 +52,7 @@ pub(super) enum Refusal {
     Missing,
     #[error("the call's token is not one of this cluster's secret")]
     Token,
-    #[error("the call's date is more than a day from this node's clock")]
+    #[error("{}", WRONG_DATE)]
     Date,
     #[error("{}", OTHER_CLUSTER)]
     OtherCluster,

@@ -41,7 +41,7 @@ pub use channel::AuthChannel;
 pub use claims::Claims;
 pub use connect::{BoxedStream, Connect, Stream, TcpConnect};
 pub use connection::Connection;
-pub use credential::OTHER_CLUSTER;
+pub use credential::{OTHER_CLUSTER, WRONG_DATE};
 pub use guard::{CallerInfo, Guard};
 pub use identity::{ClusterCell, Identity};
 pub use listen::{Accepted, Incoming, IncomingSender, Listener};
