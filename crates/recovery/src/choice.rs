@@ -8,12 +8,22 @@ use esker_cli::terminal;
 use esker_s3::times::format_iso8601;
 use std::collections::BTreeMap;
 
-/// What to do if no backup is named, and the repository has those of several stores.
+/// What to do if the repository has the backups of several stores, and the choice among them is not clear.
 #[derive(Clone, Copy)]
 pub(super) enum Ambiguity {
     Refuse,
     /// Take the newest.
     Warn,
+}
+
+impl Ambiguity {
+    fn report(self, why: String) -> Result<(), BackupError> {
+        match self {
+            Ambiguity::Refuse => return Err(BackupError::Refused(why)),
+            Ambiguity::Warn => terminal::note(&format!("esker: warning: {why}")),
+        }
+        Ok(())
+    }
 }
 
 /// The backup with this name, or else the newest.
@@ -34,11 +44,14 @@ pub(super) async fn choose(
     };
     let lineage = Lineage::of(&chosen);
     if lineage.is_partial || lineage.origin != Origin::Live {
-        for twin in lineage.salvaged_twins(&all) {
-            terminal::note(&format!(
-                "esker: warning: {twin} is from another copy of this store, and its groups may be mixed in. \
-                 Move the salvages of the copy that you don't want out of the folder `backups`"
-            ));
+        let twins = lineage.twins(&all);
+        if !twins.is_empty() {
+            ambiguity.report(format!(
+                "this store was copied, and the restore could mix the groups of both copies. These backups may be from \
+                 another copy than {}:\n  {}\nMove those of the copy that you don't want out of the folder `backups`",
+                lineage.name,
+                twins.join("\n  ")
+            ))?;
         }
     }
     for error in unreadable {
@@ -143,9 +156,6 @@ async fn newest(
         ));
     }
     lines.dedup();
-    match ambiguity {
-        Ambiguity::Refuse => return Err(BackupError::Refused(lines.join("\n"))),
-        Ambiguity::Warn => terminal::note(&format!("esker: warning: {}", lines.join("\n"))),
-    }
+    ambiguity.report(lines.join("\n"))?;
     Ok(newest)
 }

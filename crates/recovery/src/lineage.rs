@@ -5,7 +5,7 @@ use super::keys::{self, identity};
 use esker_access::{Account, AccountId};
 use esker_backup::{Catalog, Error, Origin, Repository};
 use esker_iam::{Directory, LineageMark};
-use esker_types::{ClusterId, Timestamp};
+use esker_types::{ClusterId, GroupId, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -26,6 +26,8 @@ pub(super) struct Lineage {
     pub(super) origin: Origin,
     pub(super) is_partial: bool,
     pub(super) buckets: usize,
+    /// Each group's state, by which a merged backup's sources are recognised.
+    parts: BTreeSet<(GroupId, Origin, Timestamp)>,
     time: Timestamp,
     mark: Option<LineageMark>,
     /// The id of the first account, which restores pass on. None if its row can't be read.
@@ -56,6 +58,7 @@ impl Lineage {
             origin: catalog.origin,
             is_partial: !catalog.skipped().is_empty(),
             buckets: catalog.groups().map(|(_, part)| part.buckets.len()).sum(),
+            parts: catalog.groups().map(|(group, part)| (group, part.origin, part.time)).collect(),
             time: catalog.time,
             mark: value(LineageMark::ROW).and_then(|value| LineageMark::read(&value, catalog.cluster)),
             account: is_readable.then(|| directory.first_account().id),
@@ -110,14 +113,29 @@ impl Lineage {
         rivals
     }
 
-    /// The salvages of copies of its store that have gone their own way. One without group 0 has no mark to tell by.
-    pub(super) fn salvaged_twins<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a str> {
-        let own = history(vec![self], all);
-        let salvages = all.iter().filter(|it| it.cluster == self.cluster && it.origin != Origin::Live);
-        salvages
-            .filter(|it| {
-                self.mark.is_some() && it.mark.is_some() && !own.contains(&*it.name) && !it.follows(self)
-            })
+    /// For a backup that was merged from several: those that are, or may be, from another copy of its store, and that it
+    /// rests on or that compete with its salvage.
+    pub(super) fn twins<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a str> {
+        let same_id = || all.iter().filter(|it| it.cluster == self.cluster);
+        // A salvage whose group 0 was damaged, or is older than the first backup, has no mark to tell by.
+        let Some(known) = [self].into_iter().chain(same_id().rev()).find(|it| it.mark.is_some()) else {
+            return Vec::new();
+        };
+        let own = history(vec![known], all);
+        let is_own = |it: &Lineage| it.mark.is_some() && (own.contains(&*it.name) || it.follows(known));
+        let is_foreign = |it: &Lineage| it.mark.is_some() && !is_own(it);
+        if !same_id().any(is_foreign) {
+            return Vec::new();
+        }
+        let mut unexplained = self.parts.clone();
+        same_id()
+            .filter(|it| is_own(it))
+            .flat_map(|it| &it.parts)
+            .for_each(|part| _ = unexplained.remove(part));
+        let competes =
+            |it: &Lineage| self.origin != Origin::Live && it.origin != Origin::Live && is_foreign(it);
+        same_id()
+            .filter(|it| competes(it) || !it.parts.is_disjoint(&unexplained))
             .map(|it| &*it.name)
             .collect()
     }
@@ -170,6 +188,7 @@ mod tests {
             origin: Origin::Live,
             is_partial: false,
             buckets: 0,
+            parts: BTreeSet::new(),
             time: Timestamp(0),
             mark,
             account,
@@ -204,13 +223,34 @@ mod tests {
         assert_eq!(verdict(&[&old, &shared, &not_upgraded, &clone]), "1 3 | 2");
     }
 
+    /// The same backup, with the states that these groups had at these times.
+    fn with(backup: &Lineage, origin: Origin, parts: &[(u16, u64)]) -> Lineage {
+        let parts = parts.iter().map(|(group, time)| (GroupId(*group), origin, Timestamp(*time))).collect();
+        Lineage { origin, parts, ..backup.clone() }
+    }
+
     #[test]
-    fn only_the_salvage_of_another_history_is_a_twin() {
+    fn a_merged_backup_names_the_twins_that_it_rests_on_or_competes_with() {
+        let salvaged = Origin::Salvaged { term: 1, index: 1 };
         let shared = next(&first(1), 1, 0);
-        let own = next(&shared, 2, 0);
-        let origin = Origin::Salvaged { term: 1, index: 1 };
-        let all = [next(&shared, 3, 0), next(&own, 4, 0), shared].map(|it| Lineage { origin, ..it });
-        assert_eq!(own.salvaged_twins(&all), ["3"]);
+        let (own, clone) = (next(&shared, 2, 0), next(&shared, 3, 0));
+        let best = with(&own, salvaged, &[(0, 2)]);
+        let behind = with(&shared, salvaged, &[(0, 1)]);
+        let regular = with(&clone, Origin::Live, &[(0, 3), (1, 3)]);
+        let unmarked = Lineage { name: "4".into(), mark: None, ..with(&shared, salvaged, &[(1, 4)]) };
+        // The twins of `best`, once it has taken group 1 from `source`.
+        let twins = |source: &Lineage, others: &[&Lineage]| {
+            let mut merged = best.clone();
+            merged.parts.extend(source.parts.iter().filter(|part| part.0 == GroupId(1)));
+            let all: Vec<Lineage> = others.iter().chain([&source, &&best]).copied().cloned().collect();
+            merged.twins(&all).join(" ")
+        };
+        assert_eq!(twins(&behind, &[]), "");
+        assert_eq!(twins(&behind, &[&with(&clone, salvaged, &[(0, 3)])]), "3");
+        assert_eq!(twins(&behind, &[&regular]), "", "nothing is taken from it");
+        assert_eq!(twins(&regular, &[]), "3");
+        assert_eq!(twins(&unmarked, &[&behind]), "", "there is no sign of a copy");
+        assert_eq!(twins(&unmarked, &[&regular]), "4");
     }
 
     #[test]

@@ -248,6 +248,41 @@ fn a_clone_or_a_new_store_neither_prunes_the_originals_backups_nor_takes_their_p
     }
 }
 
+#[test]
+fn the_salvages_of_a_store_and_of_its_clone_are_never_mixed() {
+    let (mut original, dir) = (Server::start(), scratch_dir());
+    let command = |line: &str| e2e::program::run(esker().current_dir(dir.path()).args(line.split(' ')));
+    let back_up = |server: &Server| {
+        run(&AwsCli::new(server), &format!("backup {}/saved", dir.path().display()), &[]).success();
+    };
+    back_up(&original);
+    assert!(original.sigterm_and_wait().success());
+    let copy = dir.path().join("copy");
+    e2e::program::run(std::process::Command::new("cp").arg("-a").arg(original.data_dir()).arg(&copy))
+        .success();
+    original.restart();
+    let clone = Server::start_in(&copy, Options::default()).expect("it starts");
+    back_up(&original);
+    back_up(&clone);
+    let [_, of_clone] = [(original, "original"), (clone, "clone")].map(|(mut server, bucket)| {
+        send(&server, Request::new("PUT", &format!("/{bucket}"))).expect_status(200);
+        assert!(server.sigterm_and_wait().success());
+        let salvage = command(&format!("salvage saved --json --data-dir {}", server.data_dir().display()));
+        json(salvage)["backup"]["name"].as_str().expect("a name").to_owned()
+    });
+
+    let restore = || command("restore saved --data-dir new --without-identity-key --accept-data-loss");
+    let refusal = restore().failure();
+    assert!(refusal.contains("another copy") && refusal.contains(&of_clone), "{refusal}");
+    assert!(command("restore saved --check").stderr.contains("another copy"));
+
+    std::fs::remove_file(dir.path().join("saved/backups").join(of_clone)).expect("its file");
+    restore().success();
+    let restored = Server::start_in(&dir.path().join("new"), Options::default()).expect("it starts");
+    send(&restored, Request::new("HEAD", "/original")).expect_status(200);
+    send(&restored, Request::new("HEAD", "/clone")).expect_status(404);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn pruning_a_bucket_explains_a_missing_permission_and_versions_that_remain() {
     let (source, target) = (Server::start(), Server::shared());
