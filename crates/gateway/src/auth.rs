@@ -366,18 +366,16 @@ impl Authenticator {
 
     /// Whether root could still sign with the pair that obtained a session.
     fn is_in_force(&self, pair: Option<&RootKeyDigest>, directory: &Directory, now: Timestamp) -> bool {
-        let has_ended = |is_meant: &dyn Fn(&RootKey) -> bool| {
-            directory.root_keys().is_some_and(|keys| keys.ended(now).any(is_meant))
-        };
-        // Released nodes must read the tokens of earlier levels, so those name no pair. It may be any that has ended.
-        let Some(pair) = pair else {
-            return self.identities.level() < FormatLevel::Six || !has_ended(&|_| true);
-        };
+        // Released nodes must read the tokens of earlier levels, so those name no pair. It may be one that has ended.
+        let Some(pair) = pair else { return self.identities.level() < FormatLevel::Six };
         let access_key = &pair.access_key;
+        let was_replaced = || {
+            let mut ended = directory.root_keys().into_iter().flat_map(|keys| keys.ended(now));
+            ended.any(|ended| ended.access_key == *access_key)
+        };
         self.secrets_of_root(access_key, now).any(|(secret, digest)| {
             // A node's own pair gets its id only when the cluster adopts it.
-            let is_adopted = || RootKeyDigest::without_id(access_key, &secret.0) == *pair;
-            *digest == *pair || (is_adopted() && !has_ended(&|ended| ended.access_key == *access_key))
+            *digest == *pair || (RootKeyDigest::without_id(access_key, &secret.0) == *pair && !was_replaced())
         })
     }
 

@@ -134,24 +134,12 @@ async fn keys_that_are_set_again_after_they_ended_revive_no_session() {
 }
 
 #[tokio::test]
-async fn tokens_that_name_no_pair_end_with_any_pair_once_the_upgrade_is_finished() {
-    for ends_before_the_finish in [false, true] {
-        let world = World::start().await;
-        world.metadata.raise_level_to(FormatLevel::Five);
-        agree_on(&world, 0, &[("old", None)]).await;
-        let sessions = sessions_of(&world, &keys("old")).await;
-        if !ends_before_the_finish {
-            world.metadata.raise_level();
-            expect_of(&world, &sessions, 200).await;
-        }
-        agree_on(&world, 1, &[("old", Some(world.clock.now())), ("new", None)]).await;
-        if ends_before_the_finish {
-            // New tokens name no pair either, and must work.
-            world.objects.identities.look_now().await;
-            expect_of(&world, &sessions_of(&world, &keys("new")).await, 200).await;
-            world.metadata.raise_level();
-        }
-        expect_of(&world, &sessions, 403).await;
-        expect_of(&world, &sessions_of(&world, &keys("new")).await, 200).await;
-    }
+async fn tokens_that_name_no_pair_end_when_the_upgrade_is_finished() {
+    let world = World::start().await;
+    world.metadata.raise_level_to(FormatLevel::Five);
+    let sessions = sessions_of(&world, &Keys::root()).await;
+    expect_of(&world, &sessions, 200).await;
+    world.metadata.raise_level();
+    expect_of(&world, &sessions, 403).await;
+    expect_of(&world, &sessions_of(&world, &Keys::root()).await, 200).await;
 }

@@ -10,6 +10,7 @@ use esker_client::source::{
 };
 use esker_jobs::{ImportSource, Sources};
 use esker_types::{ByteRange, Timestamp};
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, stream};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -48,12 +49,17 @@ impl FakeSource {
     }
 }
 
-#[async_trait]
 impl Sources for FakeSource {
-    async fn open(&self, request: &ImportRequest, _: &str) -> Result<ImportSource, SourceError> {
-        let own = ImportStatus { source: Some(request.source.clone()), is_filling: true };
-        let status = self.contents().is_switched.then_some(own);
-        Ok(ImportSource { bucket: Arc::new(self.clone()), product: Product::Other, status })
+    fn open<'a>(
+        &'a self,
+        request: &'a ImportRequest,
+        _: &'a str,
+    ) -> BoxFuture<'a, Result<ImportSource, SourceError>> {
+        Box::pin(async move {
+            let own = ImportStatus { source: Some(request.source.clone()), is_filling: true };
+            let status = self.contents().is_switched.then_some(own);
+            Ok(ImportSource { bucket: Arc::new(self.clone()), product: Product::Other, status })
+        })
     }
 }
 
