@@ -1,14 +1,14 @@
 //! Which backup a restore takes.
 
 use super::BackupError;
-use super::lineage::{Lineage, survey};
+use super::lineage::{Copies, Lineage, survey};
 use esker_backup::{Catalog, Extent, Origin, Repository};
 use esker_cli::format::counted;
 use esker_cli::terminal;
 use esker_s3::times::format_iso8601;
 use std::collections::BTreeMap;
 
-/// What to do if the repository has the backups of several stores, and the choice among them is not clear.
+/// What to do if no backup is named, and the repository has those of several stores.
 #[derive(Clone, Copy)]
 pub(super) enum Ambiguity {
     Refuse,
@@ -38,26 +38,43 @@ pub(super) async fn choose(
         return Ok(repository.catalog(name).await?);
     }
     let (all, unreadable) = survey(repository).await?;
-    let chosen = match name {
-        Some(name) => merged_salvage(repository, &all, &name).await?,
-        None => newest(repository, &all, ambiguity).await?,
+    let (chosen, ambiguity) = match name {
+        // A data directory that was only moved looks like a copy, so the operator must be able to insist.
+        Some(name) => (merged_salvage(repository, &all, &name).await?, Ambiguity::Warn),
+        None => (newest(repository, &all, ambiguity).await?, ambiguity),
     };
     let lineage = Lineage::of(&chosen);
-    if lineage.is_partial || lineage.origin != Origin::Live {
-        let twins = lineage.twins(&all);
-        if !twins.is_empty() {
-            ambiguity.report(format!(
-                "this store was copied, and the restore could mix the groups of both copies. These backups may be from \
-                 another copy than {}:\n  {}\nMove those of the copy that you don't want out of the folder `backups`",
-                lineage.name,
-                twins.join("\n  ")
-            ))?;
-        }
+    if (lineage.is_partial || lineage.origin != Origin::Live)
+        && let Some(copies) = lineage.copies(&all)
+    {
+        ambiguity.report(describe_copies(&lineage, &copies))?;
     }
     for error in unreadable {
         terminal::note(&format!("esker: warning: an unreadable backup was not considered: {error}"));
     }
     Ok(chosen)
+}
+
+fn describe_copies(chosen: &Lineage, copies: &Copies<'_>) -> String {
+    let mut text = "the repository has backups of several copies of this store, and the restore could take the wrong one or mix \
+                    their groups.\n"
+        .to_owned();
+    let lists = [
+        ("Of the copy that it would restore", &copies.own),
+        ("Of another copy", &copies.other),
+        ("Of either", &copies.unknown),
+    ];
+    for (label, backups) in lists.into_iter().filter(|(_, backups)| !backups.is_empty()) {
+        text += &format!("{label}:\n");
+        for Lineage { name, buckets, .. } in backups {
+            text += &format!("  {name}, with {}\n", counted(*buckets as u64, "bucket", "buckets"));
+        }
+    }
+    format!(
+        "{text}Move those of the copy that you don't want out of the folder `backups`. If the store was only moved, and never ran \
+         twice, give --backup {}",
+        chosen.name
+    )
 }
 
 /// Says how old each skipped group is, and whether a choice by name has passed over a salvage.

@@ -34,6 +34,15 @@ pub(super) struct Lineage {
     account: Option<AccountId>,
 }
 
+/// The backups of a store that was copied, each list oldest first.
+pub(super) struct Copies<'a> {
+    /// Those in the history of a chosen backup.
+    pub(super) own: Vec<&'a Lineage>,
+    pub(super) other: Vec<&'a Lineage>,
+    /// Those without a mark, such as a salvage whose group 0 was damaged.
+    pub(super) unknown: Vec<&'a Lineage>,
+}
+
 /// The backups of a repository, oldest first, and the errors of those that are damaged, archived or of a later release.
 pub(super) async fn survey(repository: &Repository) -> Result<(Vec<Lineage>, Vec<Error>), Error> {
     let (mut readable, mut errors) = (Vec::new(), Vec::new());
@@ -113,31 +122,18 @@ impl Lineage {
         rivals
     }
 
-    /// For a backup that was merged from several: those that are, or may be, from another copy of its store, and that it
-    /// rests on or that compete with its salvage.
-    pub(super) fn twins<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a str> {
+    /// For a backup that was merged from several: the backups of each copy of its store, if it has a group from another copy,
+    /// or if that has a salvage too.
+    pub(super) fn copies<'a>(&'a self, all: &'a [Lineage]) -> Option<Copies<'a>> {
         let same_id = || all.iter().filter(|it| it.cluster == self.cluster);
-        // A salvage whose group 0 was damaged, or is older than the first backup, has no mark to tell by.
-        let Some(known) = [self].into_iter().chain(same_id().rev()).find(|it| it.mark.is_some()) else {
-            return Vec::new();
-        };
-        let own = history(vec![known], all);
-        let is_own = |it: &Lineage| it.mark.is_some() && (own.contains(&*it.name) || it.follows(known));
-        let is_foreign = |it: &Lineage| it.mark.is_some() && !is_own(it);
-        if !same_id().any(is_foreign) {
-            return Vec::new();
-        }
-        let mut unexplained = self.parts.clone();
-        same_id()
-            .filter(|it| is_own(it))
-            .flat_map(|it| &it.parts)
-            .for_each(|part| _ = unexplained.remove(part));
-        let competes =
-            |it: &Lineage| self.origin != Origin::Live && it.origin != Origin::Live && is_foreign(it);
-        same_id()
-            .filter(|it| competes(it) || !it.parts.is_disjoint(&unexplained))
-            .map(|it| &*it.name)
-            .collect()
+        let known = [self].into_iter().chain(same_id().rev()).find(|it| it.mark.is_some())?;
+        let history = history(vec![known], all);
+        let (marked, unknown): (Vec<_>, _) = same_id().partition(|it| it.mark.is_some());
+        let (own, other): (Vec<_>, Vec<_>) =
+            marked.into_iter().partition(|it| history.contains(&*it.name) || it.follows(known));
+        let is_mixed = self.parts.iter().any(|part| own.iter().all(|it| !it.parts.contains(part)));
+        let competes = self.origin != Origin::Live && other.iter().any(|it| it.origin != Origin::Live);
+        (!other.is_empty() && (is_mixed || competes)).then_some(Copies { own, other, unknown })
     }
 
     fn branched_before(&self, other: &Lineage) -> bool {
@@ -230,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_merged_backup_names_the_twins_that_it_rests_on_or_competes_with() {
+    fn a_merged_backup_is_ambiguous_if_it_rests_on_another_copy_or_competes_with_one() {
         let salvaged = Origin::Salvaged { term: 1, index: 1 };
         let shared = next(&first(1), 1, 0);
         let (own, clone) = (next(&shared, 2, 0), next(&shared, 3, 0));
@@ -238,19 +234,20 @@ mod tests {
         let behind = with(&shared, salvaged, &[(0, 1)]);
         let regular = with(&clone, Origin::Live, &[(0, 3), (1, 3)]);
         let unmarked = Lineage { name: "4".into(), mark: None, ..with(&shared, salvaged, &[(1, 4)]) };
-        // The twins of `best`, once it has taken group 1 from `source`.
+        // The backups of other and of unknown copies, once `best` has taken group 1 from `source`.
         let twins = |source: &Lineage, others: &[&Lineage]| {
             let mut merged = best.clone();
             merged.parts.extend(source.parts.iter().filter(|part| part.0 == GroupId(1)));
             let all: Vec<Lineage> = others.iter().chain([&source, &&best]).copied().cloned().collect();
-            merged.twins(&all).join(" ")
+            let suspects = merged.copies(&all).into_iter().flat_map(|it| [it.other, it.unknown].concat());
+            Vec::from_iter(suspects.map(|it| &*it.name)).join(" ")
         };
         assert_eq!(twins(&behind, &[]), "");
         assert_eq!(twins(&behind, &[&with(&clone, salvaged, &[(0, 3)])]), "3");
         assert_eq!(twins(&behind, &[&regular]), "", "nothing is taken from it");
         assert_eq!(twins(&regular, &[]), "3");
         assert_eq!(twins(&unmarked, &[&behind]), "", "there is no sign of a copy");
-        assert_eq!(twins(&unmarked, &[&regular]), "4");
+        assert_eq!(twins(&unmarked, &[&regular]), "3 4");
     }
 
     #[test]

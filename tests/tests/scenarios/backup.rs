@@ -276,6 +276,12 @@ fn the_salvages_of_a_store_and_of_its_clone_are_never_mixed() {
     assert!(refusal.contains("another copy") && refusal.contains(&of_clone), "{refusal}");
     assert!(command("restore saved --check").stderr.contains("another copy"));
 
+    let (_, name) = refusal.trim_end().rsplit_once("--backup ").expect("a way to insist");
+    let insisted = command(&format!(
+        "restore saved --data-dir insisted --without-identity-key --accept-data-loss --backup {name}"
+    ));
+    assert_eq!(insisted.code, Some(0), "{insisted:?}");
+
     std::fs::remove_file(dir.path().join("saved/backups").join(of_clone)).expect("its file");
     restore().success();
     let restored = Server::start_in(&dir.path().join("new"), Options::default()).expect("it starts");
