@@ -1,13 +1,13 @@
 //! Tells each group the quotas of accounts, and what those hold in the other groups (scale 7).
 
 use crate::job::{LeaderJob, Pause};
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{QuotaShare, ShareQuotas};
 use esker_index::query::ListAccountQuotas;
 use esker_index::records::AccountUsage;
 use esker_rpc::Proposer;
 use esker_types::GroupId;
+use futures::future::BoxFuture;
 use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -47,7 +47,6 @@ impl AccountQuotas {
     }
 }
 
-#[async_trait]
 impl LeaderJob for AccountQuotas {
     fn name(&self) -> &'static str {
         "account-quotas"
@@ -61,33 +60,36 @@ impl LeaderJob for AccountQuotas {
         Pause::Interval(INTERVAL)
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        let groups = view.raft_groups().open();
-        if groups.len() == 1 {
-            return Ok(());
-        }
-        let directory = self.read(GroupId::DIRECTORY).await?;
-        let has_quotas = !directory.is_empty();
-        self.known.insert(GroupId::DIRECTORY, directory);
-        // Without any quota, a group is asked only until it is known to have none either.
-        let asked = groups[1..]
-            .iter()
-            .filter(|group| has_quotas || self.known.get(group).is_none_or(|it| !it.is_empty()));
-        let (this, mut answered) = (&*self, vec![GroupId::DIRECTORY]);
-        let reads: Vec<_> =
-            asked.map(|&group| async move { (group, timeout(DEADLINE, this.read(group)).await) }).collect();
-        for (group, answer) in join_all(reads).await {
-            if let Ok(Ok(accounts)) = answer {
-                self.known.insert(group, accounts);
-                answered.push(group);
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            let groups = view.raft_groups().open();
+            if groups.len() == 1 {
+                return Ok(());
             }
-        }
-        let is_complete = groups.iter().all(|group| self.known.contains_key(group));
-        let told: Vec<_> = answered
-            .into_iter()
-            .map(|group| self.tell(group, news(&self.known, group, is_complete)))
-            .collect();
-        join_all(told).await.into_iter().collect()
+            let directory = self.read(GroupId::DIRECTORY).await?;
+            let has_quotas = !directory.is_empty();
+            self.known.insert(GroupId::DIRECTORY, directory);
+            // Without any quota, a group is asked only until it is known to have none either.
+            let asked = groups[1..]
+                .iter()
+                .filter(|group| has_quotas || self.known.get(group).is_none_or(|it| !it.is_empty()));
+            let (this, mut answered) = (&*self, vec![GroupId::DIRECTORY]);
+            let reads: Vec<_> = asked
+                .map(|&group| async move { (group, timeout(DEADLINE, this.read(group)).await) })
+                .collect();
+            for (group, answer) in join_all(reads).await {
+                if let Ok(Ok(accounts)) = answer {
+                    self.known.insert(group, accounts);
+                    answered.push(group);
+                }
+            }
+            let is_complete = groups.iter().all(|group| self.known.contains_key(group));
+            let told: Vec<_> = answered
+                .into_iter()
+                .map(|group| self.tell(group, news(&self.known, group, is_complete)))
+                .collect();
+            join_all(told).await.into_iter().collect()
+        })
     }
 
     fn stand_by(&mut self) {

@@ -1,7 +1,6 @@
 //! The cluster's own jobs in the list of all. They never end and have no rows; whoever may see the status sees them.
 
 use crate::request::{Family, Filter, Steer, visible};
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::jobs::{Job, JobPage, JobStatus, LIFECYCLE, SNAPSHOTS};
 use esker_cluster::stripe::NodeReport;
@@ -17,6 +16,7 @@ use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// Background erasure coding, which each storage node does for its own replicas.
@@ -45,66 +45,78 @@ const LEADER_KINDS: [&str; 14] = [
 #[derive(Clone)]
 pub(crate) struct ClusterFamily(pub(crate) Arc<Objects>);
 
-#[async_trait]
 impl Family for ClusterFamily {
-    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
-        let objects = &*self.0;
-        if filter.bucket.is_some() || visible(sender.may_operate(Action::GetStatus))?.is_none() {
-            return Ok(JobPage::default());
-        }
-        let (mut garbage, mut repairs) = (0, 0);
-        for group in objects.metadata.groups().await?.open() {
-            let summary = objects.metadata.ask(group, GetGroupSummary).await?;
-            (garbage, repairs) = (garbage + summary.garbage_entries, repairs + summary.repairs);
-        }
-        let job = |kind: &str, remaining| Job {
-            id: kind.to_owned(),
-            kind: kind.to_owned(),
-            remaining,
-            ..Job::default()
-        };
-        let (pause, schedules) = (lifecycle_pause(objects).await?, schedule_pause(objects).await?);
-        let leaders = LEADER_KINDS.iter().map(|&kind| match kind {
-            LIFECYCLE if pause.is_some() => Job {
-                state: JobStatus::Paused,
-                reason: pause.clone(),
-                actions: vec!["resume".to_owned()],
-                ..job(kind, None)
-            },
-            SNAPSHOTS => Job { reason: schedules.clone(), ..job(kind, None) },
-            _ => job(kind, (kind == "garbage").then_some(garbage)),
-        });
-        // Each storage node repairs its own replicas, outside the runner.
-        Ok(JobPage {
-            jobs: leaders.chain([job("repair", Some(repairs))]).chain(coding(objects).await?).collect(),
-            next: None,
+    fn list<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        filter: &'a Filter,
+    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+        Box::pin(async move {
+            let objects = &*self.0;
+            if filter.bucket.is_some() || visible(sender.may_operate(Action::GetStatus))?.is_none() {
+                return Ok(JobPage::default());
+            }
+            let (mut garbage, mut repairs) = (0, 0);
+            for group in objects.metadata.groups().await?.open() {
+                let summary = objects.metadata.ask(group, GetGroupSummary).await?;
+                (garbage, repairs) = (garbage + summary.garbage_entries, repairs + summary.repairs);
+            }
+            let job = |kind: &str, remaining| Job {
+                id: kind.to_owned(),
+                kind: kind.to_owned(),
+                remaining,
+                ..Job::default()
+            };
+            let (pause, schedules) = (lifecycle_pause(objects).await?, schedule_pause(objects).await?);
+            let leaders = LEADER_KINDS.iter().map(|&kind| match kind {
+                LIFECYCLE if pause.is_some() => Job {
+                    state: JobStatus::Paused,
+                    reason: pause.clone(),
+                    actions: vec!["resume".to_owned()],
+                    ..job(kind, None)
+                },
+                SNAPSHOTS => Job { reason: schedules.clone(), ..job(kind, None) },
+                _ => job(kind, (kind == "garbage").then_some(garbage)),
+            });
+            // Each storage node repairs its own replicas, outside the runner.
+            Ok(JobPage {
+                jobs: leaders.chain([job("repair", Some(repairs))]).chain(coding(objects).await?).collect(),
+                next: None,
+            })
         })
     }
 
     /// Only coding can be paused: the others keep data safe, or free its space.
-    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
-        let objects = &*self.0;
-        let refusal = match (id, steer) {
-            (CODING, Steer::Pause | Steer::Resume) => {
-                sender.may_operate(Action::ChangeSettings)?;
-                let change = SetErasure { paused: Some(steer == Steer::Pause), ..SetErasure::default() };
-                return objects
-                    .metadata
-                    .propose(GroupId::DIRECTORY, change.into(), None)
-                    .await
-                    .map(drop)
-                    .map_err(s3_error);
-            }
-            (LIFECYCLE, Steer::Resume) => {
-                sender.may_operate(Action::ChangeSettings)?;
-                return resume_lifecycle(objects).await;
-            }
-            (CODING, Steer::Cancel) => {
-                "Coding can't be cancelled. Pause it, or use esker admin cluster set --erasure off."
-            }
-            _ => "The cluster's own jobs can't be paused or cancelled.",
-        };
-        Err(S3Error::message(ErrorCode::InvalidRequest, refusal))
+    fn steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            let objects = &*self.0;
+            let refusal = match (id, steer) {
+                (CODING, Steer::Pause | Steer::Resume) => {
+                    sender.may_operate(Action::ChangeSettings)?;
+                    let change = SetErasure { paused: Some(steer == Steer::Pause), ..SetErasure::default() };
+                    return objects
+                        .metadata
+                        .propose(GroupId::DIRECTORY, change.into(), None)
+                        .await
+                        .map(drop)
+                        .map_err(s3_error);
+                }
+                (LIFECYCLE, Steer::Resume) => {
+                    sender.may_operate(Action::ChangeSettings)?;
+                    return resume_lifecycle(objects).await;
+                }
+                (CODING, Steer::Cancel) => {
+                    "Coding can't be cancelled. Pause it, or use esker admin cluster set --erasure off."
+                }
+                _ => "The cluster's own jobs can't be paused or cancelled.",
+            };
+            Err(S3Error::message(ErrorCode::InvalidRequest, refusal))
+        })
     }
 }
 

@@ -3,7 +3,6 @@
 
 use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
-use async_trait::async_trait;
 use esker_cluster::background::settle_deletions;
 use esker_cluster::stripe::{Census, current_report};
 use esker_cluster::{ClusterView, Interrupted, planning};
@@ -12,6 +11,7 @@ use esker_index::outcome::{Done, Step};
 use esker_index::query::ListRepairs;
 use esker_rpc::Proposer;
 use esker_types::{GroupId, NodeId, NodeState};
+use futures::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,6 @@ pub(crate) struct DepartedNodes {
     pub(crate) looked_at_all: Option<Instant>,
 }
 
-#[async_trait]
 impl LeaderJob for DepartedNodes {
     fn name(&self) -> &'static str {
         "departed-nodes"
@@ -53,21 +52,23 @@ impl LeaderJob for DepartedNodes {
         Pause::TopologyChange { at_most: self.settings.topology_interval }
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        if view.group_count().is_none() {
-            return Ok(());
-        }
-        if self.looked_at_all.is_none_or(|at| at.elapsed() >= FORGET_INTERVAL) {
-            self.forgotten.clear();
-            self.looked_at_all = Some(Instant::now());
-        }
-        for (node, _) in view.nodes().iter().filter(|(_, record)| !record.takes_part()) {
-            if !self.forgotten.contains(node) {
-                self.forget_work(view, *node).await?;
-                self.forgotten.insert(*node);
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            if view.group_count().is_none() {
+                return Ok(());
             }
-        }
-        self.remove_lost(view).await
+            if self.looked_at_all.is_none_or(|at| at.elapsed() >= FORGET_INTERVAL) {
+                self.forgotten.clear();
+                self.looked_at_all = Some(Instant::now());
+            }
+            for (node, _) in view.nodes().iter().filter(|(_, record)| !record.takes_part()) {
+                if !self.forgotten.contains(node) {
+                    self.forget_work(view, *node).await?;
+                    self.forgotten.insert(*node);
+                }
+            }
+            self.remove_lost(view).await
+        })
     }
 }
 

@@ -9,7 +9,6 @@ use crate::telemetry::{
     DELIVERIES, DELIVERY_GAPS_TOTAL, DELIVERY_LAG_SECONDS, FEED_CHANGES, FEED_READERS, MIRROR_LAG_SECONDS,
     MIRRORS,
 };
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ChangeDelivery, DeliveryChange, TrimFeed};
 use esker_index::outcome::{Done, Refusal, Step};
@@ -20,6 +19,7 @@ use esker_index::query::{
 use esker_index::records::{MirrorStage, ReaderRecord, ReaderState};
 use esker_rpc::Proposer;
 use esker_types::{BucketId, FormatLevel, GroupId, Timestamp};
+use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -58,7 +58,6 @@ enum Health {
     Expired,
 }
 
-#[async_trait]
 impl LeaderJob for Feeds {
     fn name(&self) -> &'static str {
         "feeds"
@@ -72,29 +71,31 @@ impl LeaderJob for Feeds {
         Pause::Interval(if self.is_behind { Duration::ZERO } else { self.timing.interval })
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        self.is_behind = false;
-        if self.proposer.level(self.group) < FormatLevel::Five {
-            return Ok(());
-        }
-        let (feeds, now) = (self.list().await?, self.proposer.now());
-        let deliveries = self.proposer.ask(self.group, ListDeliveries { only_due: false }).await?;
-        let mirrors = self.proposer.ask(self.group, ListMirrors {}).await?;
-        self.report(&feeds, &deliveries, &mirrors, now);
-        self.cancel_abandoned(deliveries).await?;
-        let keep_seconds = self.timing.keep_seconds;
-        let mut due: Vec<_> = feeds
-            .into_iter()
-            .filter(|feed| feed.needs_trim(now, keep_seconds))
-            .map(|feed| feed.bucket)
-            .collect();
-        // The feeds take turns, and a long backlog is interrupted to look at the others again.
-        let deadline = Instant::now() + self.timing.interval;
-        while !due.is_empty() && !self.is_behind {
-            due = self.trim_each(due).await?;
-            self.is_behind = !due.is_empty() && Instant::now() >= deadline;
-        }
-        Ok(())
+    fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            self.is_behind = false;
+            if self.proposer.level(self.group) < FormatLevel::Five {
+                return Ok(());
+            }
+            let (feeds, now) = (self.list().await?, self.proposer.now());
+            let deliveries = self.proposer.ask(self.group, ListDeliveries { only_due: false }).await?;
+            let mirrors = self.proposer.ask(self.group, ListMirrors {}).await?;
+            self.report(&feeds, &deliveries, &mirrors, now);
+            self.cancel_abandoned(deliveries).await?;
+            let keep_seconds = self.timing.keep_seconds;
+            let mut due: Vec<_> = feeds
+                .into_iter()
+                .filter(|feed| feed.needs_trim(now, keep_seconds))
+                .map(|feed| feed.bucket)
+                .collect();
+            // The feeds take turns, and a long backlog is interrupted to look at the others again.
+            let deadline = Instant::now() + self.timing.interval;
+            while !due.is_empty() && !self.is_behind {
+                due = self.trim_each(due).await?;
+                self.is_behind = !due.is_empty() && Instant::now() >= deadline;
+            }
+            Ok(())
+        })
     }
 
     fn stand_by(&mut self) {

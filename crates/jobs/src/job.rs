@@ -1,17 +1,19 @@
 //! What a kind of job supplies to the runner. Where it runs decides which of the two traits it implements.
+//!
+//! This crate's traits return `BoxFuture` themselves. `#[async_trait]` gives each method lifetime bounds, under which the compiler
+//! proves anew that every awaited future is `Send`; that took most of the crate's compile time.
 
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_objects::metadata::MetadataClient;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::GroupId;
+use futures::future::BoxFuture;
 use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
 
 /// Work that a group's leader repeats for as long as it leads.
 ///
 /// A job may keep state from round to round, but only to save time: a new leader starts without it.
-#[async_trait]
 pub(crate) trait LeaderJob: Send + 'static {
     /// Its kind, in logs and metrics.
     fn name(&self) -> &'static str;
@@ -23,7 +25,7 @@ pub(crate) trait LeaderJob: Send + 'static {
     fn pause(&self, view: &ClusterView) -> Pause;
 
     /// Does what there is to do now. Dropped when the process stops.
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted>;
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>>;
 
     /// Called instead of a round while another node leads.
     fn stand_by(&mut self) {}
@@ -43,7 +45,6 @@ pub(crate) enum Pause {
 
 /// A kind of job that any node may run. Its jobs are rows, which hold all progress: a step commits its effect together with
 /// the job's cursor, and is refused if the job has changed. So a node may stop anywhere, and two nodes on one job do no harm.
-#[async_trait]
 pub(crate) trait SharedKind: Send + Sync + 'static {
     /// Identifies a job.
     type Id: Clone + Ord + Send + Sync + 'static;
@@ -69,22 +70,22 @@ pub(crate) trait SharedKind: Send + Sync + 'static {
     }
 
     /// A group's jobs that have work to do, most urgent first. A group that does not answer has none.
-    async fn find(&self, group: GroupId) -> Vec<Found<Self::Id>>;
+    fn find(&self, group: GroupId) -> BoxFuture<'_, Vec<Found<Self::Id>>>;
 
     /// Prepares to work on a job.
-    async fn claim(&self, found: &Found<Self::Id>) -> Result<Self::Job, StepError>;
+    fn claim<'a>(&'a self, found: &'a Found<Self::Id>) -> BoxFuture<'a, Result<Self::Job, StepError>>;
 
     /// Does a bounded amount of work. It may be dropped at any point.
-    async fn step(&self, job: &mut Self::Job) -> Result<Step, StepError>;
+    fn step<'a>(&'a self, job: &'a mut Self::Job) -> BoxFuture<'a, Result<Step, StepError>>;
 
     /// Keeps other nodes off a job whose steps can be long. Called every second; an error interrupts the step.
-    async fn renew(&self, _found: &Found<Self::Id>) -> Result<(), StepError> {
-        Ok(())
+    fn renew<'a>(&'a self, _found: &'a Found<Self::Id>) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move { Ok(()) })
     }
 
     /// Pauses a job after a permanent error. A kind without a paused state is retried instead.
-    async fn pause(&self, _job: &Self::Job, reason: &str) -> Result<(), StepError> {
-        Err(StepError::Transient(reason.to_owned()))
+    fn pause<'a>(&'a self, _job: &'a Self::Job, reason: &'a str) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move { Err(StepError::Transient(reason.to_owned())) })
     }
 }
 

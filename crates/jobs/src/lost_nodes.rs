@@ -4,11 +4,11 @@
 use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::NODES_LOST_TOTAL;
-use async_trait::async_trait;
 use esker_cluster::stripe::{Census, Dependents, WalkReport, estimate_dependents};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
 use esker_index::command::SetNodeState;
 use esker_types::{GroupId, NodeId, NodeState};
+use futures::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -19,7 +19,6 @@ pub(crate) struct LostNodes {
     pub(crate) settings: Arc<JobSettings>,
 }
 
-#[async_trait]
 impl LeaderJob for LostNodes {
     fn name(&self) -> &'static str {
         "lost-nodes"
@@ -33,42 +32,44 @@ impl LeaderJob for LostNodes {
         Pause::TopologyChange { at_most: self.settings.topology_interval }
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        let Some(lost_after) = self.settings.lost_after else { return Ok(()) };
-        if view.group_count().is_none() {
-            return Ok(());
-        }
-        let liveness = |node| self.census.liveness.of(node);
-        let silent = planning::long_silent(view, lost_after, &liveness);
-        // Silence is measured anew after a restart, so the report must say which of these were overdue before.
-        let unheard =
-            self.census.liveness.all().into_iter().filter(|(_, it)| it.usage.is_none() && !it.overdue);
-        let unheard: BTreeSet<NodeId> = unheard.map(|(node, _)| node).collect();
-        if silent.is_empty() && (unheard.is_empty() || !view.erasure().ever_on) {
-            return Ok(());
-        }
-        let (status, silent_groups) = self.census.partial_status().await?;
-        let is_needed = |node: &NodeId| {
-            status.nodes.iter().any(|(holder, _)| holder == node)
-                || estimate_dependents(view, &status, &liveness, *node) != Dependents::None
-        };
-        let needed: BTreeSet<NodeId> = silent.into_iter().filter(is_needed).collect();
-        let remembered = WalkReport::of(&status).overdue.into_iter().flatten();
-        for node in remembered.filter(|node| unheard.contains(node)).chain(needed.iter().copied()) {
-            if self.census.liveness.set_overdue(node) {
-                tracing::warn!(%node, ?lost_after, "a node has not answered for too long: rebuilding its data elsewhere");
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            let Some(lost_after) = self.settings.lost_after else { return Ok(()) };
+            if view.group_count().is_none() {
+                return Ok(());
             }
-        }
-        // A lost node never returns, and a group may need it to regain its majority (scale 6).
-        if !silent_groups.is_empty() {
-            return Ok(());
-        }
-        let Some(node) = planning::lost_node(view, lost_after, &liveness, &needed) else { return Ok(()) };
-        tracing::warn!(%node, ?lost_after, "a node has not answered for too long: declaring it lost");
-        let body = SetNodeState { node, state: NodeState::Lost }.into();
-        let _ = self.census.proposer.propose(GroupId::DIRECTORY, body).await??;
-        metrics::counter!(NODES_LOST_TOTAL).increment(1);
-        self.views.refresh().await?;
-        Ok(())
+            let liveness = |node| self.census.liveness.of(node);
+            let silent = planning::long_silent(view, lost_after, &liveness);
+            // Silence is measured anew after a restart, so the report must say which of these were overdue before.
+            let unheard =
+                self.census.liveness.all().into_iter().filter(|(_, it)| it.usage.is_none() && !it.overdue);
+            let unheard: BTreeSet<NodeId> = unheard.map(|(node, _)| node).collect();
+            if silent.is_empty() && (unheard.is_empty() || !view.erasure().ever_on) {
+                return Ok(());
+            }
+            let (status, silent_groups) = self.census.partial_status().await?;
+            let is_needed = |node: &NodeId| {
+                status.nodes.iter().any(|(holder, _)| holder == node)
+                    || estimate_dependents(view, &status, &liveness, *node) != Dependents::None
+            };
+            let needed: BTreeSet<NodeId> = silent.into_iter().filter(is_needed).collect();
+            let remembered = WalkReport::of(&status).overdue.into_iter().flatten();
+            for node in remembered.filter(|node| unheard.contains(node)).chain(needed.iter().copied()) {
+                if self.census.liveness.set_overdue(node) {
+                    tracing::warn!(%node, ?lost_after, "a node has not answered for too long: rebuilding its data elsewhere");
+                }
+            }
+            // A lost node never returns, and a group may need it to regain its majority (scale 6).
+            if !silent_groups.is_empty() {
+                return Ok(());
+            }
+            let Some(node) = planning::lost_node(view, lost_after, &liveness, &needed) else { return Ok(()) };
+            tracing::warn!(%node, ?lost_after, "a node has not answered for too long: declaring it lost");
+            let body = SetNodeState { node, state: NodeState::Lost }.into();
+            let _ = self.census.proposer.propose(GroupId::DIRECTORY, body).await??;
+            metrics::counter!(NODES_LOST_TOTAL).increment(1);
+            self.views.refresh().await?;
+            Ok(())
+        })
     }
 }

@@ -3,13 +3,13 @@
 use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::MOVES_BEGUN_TOTAL;
-use async_trait::async_trait;
 use esker_cluster::background::{Liveness, NodeLiveness};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
 use esker_index::command::{CommandBody, CreatePlacement, MovePlacement, SplitPlacement};
 use esker_index::query::PlacementState;
 use esker_rpc::Proposer;
 use esker_types::{FormatLevel, GroupId, PlacementGroup};
+use futures::future::BoxFuture;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,6 @@ pub(crate) struct Placement {
     pub(crate) first_node_at: Option<Instant>,
 }
 
-#[async_trait]
 impl LeaderJob for Placement {
     fn name(&self) -> &'static str {
         "placement"
@@ -44,14 +43,16 @@ impl LeaderJob for Placement {
         Pause::TopologyChange { at_most: if is_placed { interval } else { UNPLACED_INTERVAL.min(interval) } }
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        let Some(groups) = view.group_count() else { return self.create(view).await };
-        // Splits take no time, so moves can wait for them. A move may take long, and must not keep others from beginning.
-        let is_at_rest = !view.placements().iter().any(PlacementState::moves);
-        match SplitPlacement::towards(groups.get(), self.groups_wanted(view)).filter(|_| is_at_rest) {
-            Some(split) => self.split(split).await,
-            None => self.begin_moves(view).await,
-        }
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            let Some(groups) = view.group_count() else { return self.create(view).await };
+            // Splits take no time, so moves can wait for them. A move may take long, and must not keep others from beginning.
+            let is_at_rest = !view.placements().iter().any(PlacementState::moves);
+            match SplitPlacement::towards(groups.get(), self.groups_wanted(view)).filter(|_| is_at_rest) {
+                Some(split) => self.split(split).await,
+                None => self.begin_moves(view).await,
+            }
+        })
     }
 }
 

@@ -2,13 +2,13 @@
 
 use crate::job::{LeaderJob, Pause};
 use crate::telemetry::QUEUE_MESSAGES;
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ChangeQueue, CommandBody, QueueChange, SweepQueues};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{HasDroppedQueues, ListTargets};
 use esker_rpc::Proposer;
 use esker_types::{FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -23,7 +23,6 @@ pub(crate) struct Queues {
     is_behind: bool,
 }
 
-#[async_trait]
 impl LeaderJob for Queues {
     fn name(&self) -> &'static str {
         "queues"
@@ -37,24 +36,26 @@ impl LeaderJob for Queues {
         Pause::Interval(if self.is_behind { Duration::ZERO } else { self.interval })
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        self.is_behind = false;
-        if self.proposer.level(self.group()) < FormatLevel::Five {
-            return Ok(());
-        }
-        let (mut due, deadline) = (self.survey().await?, Instant::now() + self.interval);
-        // The queues take turns, and a long backlog is interrupted to look at the others again.
-        while Instant::now() < deadline
-            && let Some(command) = due.pop_front()
-        {
-            match self.proposer.propose(self.group(), command.clone()).await? {
-                Ok(Done::Step(Step::More)) => due.push_back(command),
-                Ok(_) | Err(Refusal::NoSuchTarget) => {}
-                Err(refusal) => return Err(refusal.into()),
+    fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            self.is_behind = false;
+            if self.proposer.level(self.group()) < FormatLevel::Five {
+                return Ok(());
             }
-        }
-        self.is_behind = !due.is_empty();
-        Ok(())
+            let (mut due, deadline) = (self.survey().await?, Instant::now() + self.interval);
+            // The queues take turns, and a long backlog is interrupted to look at the others again.
+            while Instant::now() < deadline
+                && let Some(command) = due.pop_front()
+            {
+                match self.proposer.propose(self.group(), command.clone()).await? {
+                    Ok(Done::Step(Step::More)) => due.push_back(command),
+                    Ok(_) | Err(Refusal::NoSuchTarget) => {}
+                    Err(refusal) => return Err(refusal.into()),
+                }
+            }
+            self.is_behind = !due.is_empty();
+            Ok(())
+        })
     }
 
     fn stand_by(&mut self) {

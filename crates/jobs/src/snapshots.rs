@@ -5,7 +5,6 @@
 
 use crate::job::{LeaderJob, Pause};
 use crate::telemetry::{SNAPSHOT_KEPT_BYTES, SNAPSHOT_PINS, SNAPSHOT_SCHEDULES};
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ChangeSnapshots, DiscardFork, ReleaseKept, RemoveBucket, SnapshotChange};
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
@@ -14,6 +13,7 @@ use esker_objects::authorize::author_row;
 use esker_rpc::Proposer;
 use esker_s3::times::format_amz_date;
 use esker_types::{BucketId, FormatLevel, GroupId, SnapshotName, Timestamp};
+use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -42,7 +42,6 @@ struct Survey {
     authors: BTreeMap<String, bool>,
 }
 
-#[async_trait]
 impl LeaderJob for Snapshots {
     fn name(&self) -> &'static str {
         "snapshots"
@@ -56,34 +55,36 @@ impl LeaderJob for Snapshots {
         Pause::Interval(if self.is_behind { Duration::ZERO } else { self.interval })
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        self.is_behind = false;
-        if self.proposer.level(self.group) < FormatLevel::Five {
-            return Ok(());
-        }
-        let (mut survey, mut backlog, mut next) = (Survey::default(), Vec::new(), Some(BucketId(0)));
-        let mut failed = None;
-        while let Some(from) = next {
-            let now = self.proposer.now();
-            let (page, following) = self.proposer.ask(self.group, SurveySnapshots { from, now }).await?;
-            for status in &page {
-                match self.tend(status, now, &mut survey).await {
-                    Ok(may_release) => backlog.extend(may_release.then_some(status.bucket)),
-                    // A leader whose time is ahead holds back one bucket's expiry. The others still need their snapshots.
-                    Err(error) if self.proposer.leads(self.group) => failed = Some(error),
-                    Err(error) => return Err(error),
-                }
+    fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            self.is_behind = false;
+            if self.proposer.level(self.group) < FormatLevel::Five {
+                return Ok(());
             }
-            next = following;
-        }
-        self.show(survey);
-        // The buckets take turns, and a long backlog is interrupted so that schedules stay on time.
-        let deadline = Instant::now() + self.interval;
-        while !backlog.is_empty() && !self.is_behind {
-            backlog = self.release_each(backlog).await?;
-            self.is_behind = !backlog.is_empty() && Instant::now() >= deadline;
-        }
-        failed.map_or(Ok(()), Err)
+            let (mut survey, mut backlog, mut next) = (Survey::default(), Vec::new(), Some(BucketId(0)));
+            let mut failed = None;
+            while let Some(from) = next {
+                let now = self.proposer.now();
+                let (page, following) = self.proposer.ask(self.group, SurveySnapshots { from, now }).await?;
+                for status in &page {
+                    match self.tend(status, now, &mut survey).await {
+                        Ok(may_release) => backlog.extend(may_release.then_some(status.bucket)),
+                        // A leader whose time is ahead holds back one bucket's expiry. The others still need their snapshots.
+                        Err(error) if self.proposer.leads(self.group) => failed = Some(error),
+                        Err(error) => return Err(error),
+                    }
+                }
+                next = following;
+            }
+            self.show(survey);
+            // The buckets take turns, and a long backlog is interrupted so that schedules stay on time.
+            let deadline = Instant::now() + self.interval;
+            while !backlog.is_empty() && !self.is_behind {
+                backlog = self.release_each(backlog).await?;
+                self.is_behind = !backlog.is_empty() && Instant::now() >= deadline;
+            }
+            failed.map_or(Ok(()), Err)
+        })
     }
 
     fn stand_by(&mut self) {

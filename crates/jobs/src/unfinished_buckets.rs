@@ -1,7 +1,6 @@
 //! Buckets whose creation or deletion stopped half-way, because whoever asked for it crashed.
 
 use crate::job::{LeaderJob, Pause};
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ActivateBucket, OpenBucket, PurgeBucket, PutVersioning, RemoveBucket};
 use esker_index::outcome::{Done, Refusal, Step};
@@ -9,6 +8,7 @@ use esker_index::query::{GetDirectoryEntry, ListUnfinished, Unfinished};
 use esker_index::records::DirectoryEntry;
 use esker_rpc::Proposer;
 use esker_types::{BucketId, BucketName, GroupId, VersioningState};
+use futures::future::BoxFuture;
 use std::time::Duration;
 
 /// How many buckets one round looks at.
@@ -22,7 +22,6 @@ pub(crate) struct UnfinishedBuckets {
     pub(crate) new_buckets: VersioningState,
 }
 
-#[async_trait]
 impl LeaderJob for UnfinishedBuckets {
     fn name(&self) -> &'static str {
         "unfinished-buckets"
@@ -36,17 +35,19 @@ impl LeaderJob for UnfinishedBuckets {
         Pause::Interval(self.interval)
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        let query = ListUnfinished { limit: BUCKETS_PER_ROUND };
-        let mut outcome = Ok(());
-        for bucket in self.proposer.ask(self.group, query).await? {
-            // One bucket's group may be without a majority while the next one's is not.
-            outcome = outcome.and(match bucket {
-                Unfinished::Creating { name, entry } => self.open(name, entry).await,
-                Unfinished::Sealed { name, bucket } => self.remove(name, bucket).await,
-            });
-        }
-        outcome
+    fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            let query = ListUnfinished { limit: BUCKETS_PER_ROUND };
+            let mut outcome = Ok(());
+            for bucket in self.proposer.ask(self.group, query).await? {
+                // One bucket's group may be without a majority while the next one's is not.
+                outcome = outcome.and(match bucket {
+                    Unfinished::Creating { name, entry } => self.open(name, entry).await,
+                    Unfinished::Sealed { name, bucket } => self.remove(name, bucket).await,
+                });
+            }
+            outcome
+        })
     }
 }
 

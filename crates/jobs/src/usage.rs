@@ -1,13 +1,13 @@
 //! Counts what buckets hold that are older than the count: new ones are counted from their first object on.
 
 use crate::job::{LeaderJob, Pause};
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::CountUsage;
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::ListUsages;
 use esker_rpc::Proposer;
 use esker_types::{BucketId, FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::time::Duration;
 
 /// How many buckets are listed at a time.
@@ -22,7 +22,6 @@ pub(crate) struct Usage {
     pub(crate) is_complete: bool,
 }
 
-#[async_trait]
 impl LeaderJob for Usage {
     fn name(&self) -> &'static str {
         "usage"
@@ -36,23 +35,25 @@ impl LeaderJob for Usage {
         Pause::Interval(self.interval)
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        if self.is_complete || self.proposer.level(self.group) < FormatLevel::Three {
-            return Ok(());
-        }
-        let mut after = None;
-        loop {
-            let query = ListUsages { after, limit: BUCKETS_PER_PAGE };
-            let buckets = self.proposer.ask(self.group, query).await?;
-            for (bucket, ..) in buckets.iter().filter(|(.., report)| !report.is_complete) {
-                self.count(*bucket).await?;
-            }
-            let Some((last, ..)) = buckets.last() else {
-                self.is_complete = true;
+    fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            if self.is_complete || self.proposer.level(self.group) < FormatLevel::Three {
                 return Ok(());
-            };
-            after = Some(*last);
-        }
+            }
+            let mut after = None;
+            loop {
+                let query = ListUsages { after, limit: BUCKETS_PER_PAGE };
+                let buckets = self.proposer.ask(self.group, query).await?;
+                for (bucket, ..) in buckets.iter().filter(|(.., report)| !report.is_complete) {
+                    self.count(*bucket).await?;
+                }
+                let Some((last, ..)) = buckets.last() else {
+                    self.is_complete = true;
+                    return Ok(());
+                };
+                after = Some(*last);
+            }
+        })
     }
 }
 

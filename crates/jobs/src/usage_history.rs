@@ -1,7 +1,6 @@
 //! Notes once a day how much each bucket holds.
 
 use crate::job::{LeaderJob, Pause};
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::SampleUsage;
 use esker_index::outcome::Refusal;
@@ -9,6 +8,7 @@ use esker_index::query::ListUsages;
 use esker_rpc::Proposer;
 use esker_s3::lifecycle::Calendar;
 use esker_types::{FormatLevel, GroupId, Timestamp};
+use futures::future::BoxFuture;
 use std::time::Duration;
 
 /// How many buckets are listed at a time.
@@ -24,7 +24,6 @@ pub(crate) struct UsageHistory {
     pub(crate) due: Option<Timestamp>,
 }
 
-#[async_trait]
 impl LeaderJob for UsageHistory {
     fn name(&self) -> &'static str {
         "usage-history"
@@ -38,28 +37,34 @@ impl LeaderJob for UsageHistory {
         Pause::Interval(self.interval)
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        let (now, day_micros) = (self.proposer.now(), self.calendar.day_micros());
-        // A new leader waits an hour: it has more urgent work, and the one before it has probably taken today's samples.
-        let due = *self.due.get_or_insert(Timestamp(now.0 + day_micros / 24));
-        if now < due || self.proposer.level(self.group) < FormatLevel::Four {
-            return Ok(());
-        }
-        let day = Timestamp(now.0 - now.0 % day_micros);
-        let mut after = None;
-        loop {
-            let query = ListUsages { after, limit: BUCKETS_PER_PAGE };
-            let buckets = self.proposer.ask(self.group, query).await?;
-            let Some((last, ..)) = buckets.last() else { break };
-            after = Some(*last);
-            for (bucket, ..) in buckets.iter().filter(|(.., report)| report.is_complete) {
-                match self.proposer.propose(self.group, SampleUsage { bucket: *bucket, day }.into()).await? {
-                    Ok(_) | Err(Refusal::NoSuchBucket) => {}
-                    Err(refusal) => return Err(refusal.into()),
+    fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            let (now, day_micros) = (self.proposer.now(), self.calendar.day_micros());
+            // A new leader waits an hour: it has more urgent work, and the one before it has probably taken today's samples.
+            let due = *self.due.get_or_insert(Timestamp(now.0 + day_micros / 24));
+            if now < due || self.proposer.level(self.group) < FormatLevel::Four {
+                return Ok(());
+            }
+            let day = Timestamp(now.0 - now.0 % day_micros);
+            let mut after = None;
+            loop {
+                let query = ListUsages { after, limit: BUCKETS_PER_PAGE };
+                let buckets = self.proposer.ask(self.group, query).await?;
+                let Some((last, ..)) = buckets.last() else { break };
+                after = Some(*last);
+                for (bucket, ..) in buckets.iter().filter(|(.., report)| report.is_complete) {
+                    match self
+                        .proposer
+                        .propose(self.group, SampleUsage { bucket: *bucket, day }.into())
+                        .await?
+                    {
+                        Ok(_) | Err(Refusal::NoSuchBucket) => {}
+                        Err(refusal) => return Err(refusal.into()),
+                    }
                 }
             }
-        }
-        self.due = Some(Timestamp(day.0 + day_micros));
-        Ok(())
+            self.due = Some(Timestamp(day.0 + day_micros));
+            Ok(())
+        })
     }
 }

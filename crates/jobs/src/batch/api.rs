@@ -2,7 +2,6 @@
 
 use super::KIND;
 use crate::request::{Family, Filter, Steer, authorize, no_such_job, split_id, visible};
-use async_trait::async_trait;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_index::command::BatchChange;
 use esker_index::query::{GetBatchJob, ListBatchJobs};
@@ -16,6 +15,7 @@ use esker_s3::request::operation::{BatchCall, BatchJobs};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// Most unfinished jobs in a list, and most ended ones. ListJobs pages through all.
@@ -37,55 +37,77 @@ async fn own(
 #[derive(Clone)]
 pub(crate) struct BatchFamily(pub(crate) Arc<Objects>);
 
-#[async_trait]
 impl Family for BatchFamily {
-    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
-        let objects = &*self.0;
-        if filter.bucket.is_some() {
-            return Ok(JobPage::default());
-        }
-        let call = BatchCall::List { statuses: Vec::new(), from: JobId(0), limit: LISTED_MAX };
-        let Some(from) = visible(own(objects, sender, JobId(0), call).await)?.flatten() else {
-            return Ok(JobPage::default());
-        };
-        let (ended, unfinished) =
-            BatchStatus::ALL.map(|(status, _)| status).into_iter().partition(|status| status.is_final());
-        let mut jobs = Vec::new();
-        for statuses in [Some(unfinished), filter.with_ended.then_some(ended)].into_iter().flatten() {
-            let query = ListBatchJobs { from, statuses, limit: LISTED_MAX };
-            jobs.extend(objects.metadata.ask(GroupId::DIRECTORY, query).await?.iter().map(summary));
-        }
-        Ok(JobPage { jobs, next: None })
+    fn list<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        filter: &'a Filter,
+    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+        Box::pin(async move {
+            let objects = &*self.0;
+            if filter.bucket.is_some() {
+                return Ok(JobPage::default());
+            }
+            let call = BatchCall::List { statuses: Vec::new(), from: JobId(0), limit: LISTED_MAX };
+            let Some(from) = visible(own(objects, sender, JobId(0), call).await)?.flatten() else {
+                return Ok(JobPage::default());
+            };
+            let (ended, unfinished) =
+                BatchStatus::ALL.map(|(status, _)| status).into_iter().partition(|status| status.is_final());
+            let mut jobs = Vec::new();
+            for statuses in [Some(unfinished), filter.with_ended.then_some(ended)].into_iter().flatten() {
+                let query = ListBatchJobs { from, statuses, limit: LISTED_MAX };
+                jobs.extend(objects.metadata.ask(GroupId::DIRECTORY, query).await?.iter().map(summary));
+            }
+            Ok(JobPage { jobs, next: None })
+        })
     }
 
-    async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
-        let (objects, name) = (&*self.0, split_id(id).1);
-        let Some(job) = JobId::parse(name) else { return Ok(None) };
-        let Some(id) = own(objects, sender, job, BatchCall::Describe(job)).await? else { return Ok(None) };
-        Ok(objects.metadata.ask(GroupId::DIRECTORY, GetBatchJob { id }).await?.map(|found| {
-            let summary = summary(&found.0);
-            Job {
-                reason: found.0.failures.first().map(|why| why.message.clone()).or(summary.reason),
-                ..summary
-            }
-        }))
+    fn show<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Job>, S3Error>> {
+        Box::pin(async move {
+            let (objects, name) = (&*self.0, split_id(id).1);
+            let Some(job) = JobId::parse(name) else { return Ok(None) };
+            let Some(id) = own(objects, sender, job, BatchCall::Describe(job)).await? else {
+                return Ok(None);
+            };
+            Ok(objects.metadata.ask(GroupId::DIRECTORY, GetBatchJob { id }).await?.map(|found| {
+                let summary = summary(&found.0);
+                Job {
+                    reason: found.0.failures.first().map(|why| why.message.clone()).or(summary.reason),
+                    ..summary
+                }
+            }))
+        })
     }
 
-    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
-        let (objects, name) = (&*self.0, split_id(id).1);
-        let job = JobId::parse(name).ok_or_else(no_such_job)?;
-        let (call, change) = match steer {
-            Steer::Resume => (BatchCall::Confirm(job, String::new()), BatchChange::Confirm(String::new())),
-            Steer::Cancel => (BatchCall::Cancel(job, String::new()), BatchChange::Cancel(String::new())),
-            Steer::Pause => {
-                return Err(S3Error::message(
-                    ErrorCode::InvalidRequest,
-                    "A batch job can't be paused, only cancelled.",
-                ));
-            }
-        };
-        let id = own(objects, sender, job, call).await?.ok_or_else(no_such_job)?;
-        objects.change_batch_job(id, change).await.map_err(s3_error)
+    fn steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            let (objects, name) = (&*self.0, split_id(id).1);
+            let job = JobId::parse(name).ok_or_else(no_such_job)?;
+            let (call, change) = match steer {
+                Steer::Resume => {
+                    (BatchCall::Confirm(job, String::new()), BatchChange::Confirm(String::new()))
+                }
+                Steer::Cancel => (BatchCall::Cancel(job, String::new()), BatchChange::Cancel(String::new())),
+                Steer::Pause => {
+                    return Err(S3Error::message(
+                        ErrorCode::InvalidRequest,
+                        "A batch job can't be paused, only cancelled.",
+                    ));
+                }
+            };
+            let id = own(objects, sender, job, call).await?.ok_or_else(no_such_job)?;
+            objects.change_batch_job(id, change).await.map_err(s3_error)
+        })
     }
 }
 

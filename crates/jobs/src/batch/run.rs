@@ -4,7 +4,6 @@ use super::client::JobClient;
 use super::manifest::Manifest;
 use super::{Batch, KIND, Stop, report, tasks};
 use crate::job::{Found, SharedKind, Step, StepError};
-use async_trait::async_trait;
 use esker_index::command::BatchChange;
 use esker_index::query::ListDueBatchJobs;
 use esker_index::records::{BatchDefinition, BatchId, BatchJob, BatchStatus};
@@ -13,6 +12,7 @@ use esker_objects::refusal::s3_error;
 use esker_s3::batch::{JobId, JobSpec};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::time::Duration;
 
 /// How far down the queue a gateway looks for a job that nobody holds.
@@ -25,7 +25,6 @@ pub(crate) struct Work {
     manifest: Option<Manifest>,
 }
 
-#[async_trait]
 impl SharedKind for Batch {
     type Id = BatchId;
     type Job = Work;
@@ -34,50 +33,59 @@ impl SharedKind for Batch {
     const TAKEOVER: Duration = Duration::ZERO;
     const IS_PACED: bool = true;
 
-    async fn find(&self, group: GroupId) -> Vec<Found<BatchId>> {
-        let now = self.objects.now();
-        if self.objects.metadata.level(group) < FormatLevel::Four {
-            return Vec::new();
-        }
-        let due = self.objects.metadata.ask(group, ListDueBatchJobs { now, limit: QUEUE_PAGE }).await;
-        let free = due.unwrap_or_default().into_iter().filter(|job| job.is_free_for(self.holder, now));
-        let name = |id: BatchId| format!("{KIND}:{}", JobId(id.number));
-        free.map(|job| Found {
-            id: job.id,
-            kind: KIND,
-            name: name(job.id),
-            group,
-            heartbeat: 0,
-            is_vacant: true,
+    fn find(&self, group: GroupId) -> BoxFuture<'_, Vec<Found<BatchId>>> {
+        Box::pin(async move {
+            let now = self.objects.now();
+            if self.objects.metadata.level(group) < FormatLevel::Four {
+                return Vec::new();
+            }
+            let due = self.objects.metadata.ask(group, ListDueBatchJobs { now, limit: QUEUE_PAGE }).await;
+            let free = due.unwrap_or_default().into_iter().filter(|job| job.is_free_for(self.holder, now));
+            let name = |id: BatchId| format!("{KIND}:{}", JobId(id.number));
+            free.map(|job| Found {
+                id: job.id,
+                kind: KIND,
+                name: name(job.id),
+                group,
+                heartbeat: 0,
+                is_vacant: true,
+            })
+            .collect()
         })
-        .collect()
     }
 
-    async fn claim(&self, found: &Found<BatchId>) -> Result<Work, StepError> {
-        self.renew(found).await?;
-        Ok(Work { id: found.id, manifest: None })
+    fn claim<'a>(&'a self, found: &'a Found<BatchId>) -> BoxFuture<'a, Result<Work, StepError>> {
+        Box::pin(async move {
+            self.renew(found).await?;
+            Ok(Work { id: found.id, manifest: None })
+        })
     }
 
-    async fn renew(&self, found: &Found<BatchId>) -> Result<(), StepError> {
-        self.change(found.id, BatchChange::Lease(self.holder)).await
+    fn renew<'a>(&'a self, found: &'a Found<BatchId>) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move { self.change(found.id, BatchChange::Lease(self.holder)).await })
     }
 
-    async fn step(&self, work: &mut Work) -> Result<Step, StepError> {
-        let (job, definition) = self.objects.batch_job(work.id).await.map_err(step_error)?;
-        if job.due() > self.objects.now() {
-            let (status, tasks, failed) = (job.status.name(), job.progress.settled(), job.progress.failed);
-            tracing::info!(job = %JobId(job.id.number), status, tasks, failed, "a batch job has stopped");
-            return Ok(Step::Finished);
-        }
-        let change = match (self.advance(work, &job, &definition).await, job.status) {
-            (Ok(Progress::Tasks(commands)), _) => return Ok(Step::More { commands }),
-            (Ok(Progress::Status(change)), _) => change,
-            (Err(Stop::Failed(why)), BatchStatus::Preparing | BatchStatus::Active) => BatchChange::Fail(why),
-            (Err(Stop::Failed(why)), _) => BatchChange::Finish(Some(why)),
-            (Err(Stop::Interrupted(error)), _) => return Err(error),
-        };
-        self.change(job.id, change).await?;
-        Ok(Step::More { commands: 1 })
+    fn step<'a>(&'a self, work: &'a mut Work) -> BoxFuture<'a, Result<Step, StepError>> {
+        Box::pin(async move {
+            let (job, definition) = self.objects.batch_job(work.id).await.map_err(step_error)?;
+            if job.due() > self.objects.now() {
+                let (status, tasks, failed) =
+                    (job.status.name(), job.progress.settled(), job.progress.failed);
+                tracing::info!(job = %JobId(job.id.number), status, tasks, failed, "a batch job has stopped");
+                return Ok(Step::Finished);
+            }
+            let change = match (self.advance(work, &job, &definition).await, job.status) {
+                (Ok(Progress::Tasks(commands)), _) => return Ok(Step::More { commands }),
+                (Ok(Progress::Status(change)), _) => change,
+                (Err(Stop::Failed(why)), BatchStatus::Preparing | BatchStatus::Active) => {
+                    BatchChange::Fail(why)
+                }
+                (Err(Stop::Failed(why)), _) => BatchChange::Finish(Some(why)),
+                (Err(Stop::Interrupted(error)), _) => return Err(error),
+            };
+            self.change(job.id, change).await?;
+            Ok(Step::More { commands: 1 })
+        })
     }
 }
 

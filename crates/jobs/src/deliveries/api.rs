@@ -5,7 +5,6 @@ use super::messages::Composer;
 use super::{Deliveries, DeliveryId, replication};
 use crate::request::{Family, Filter, Steer, no_such_job, visible};
 use crate::telemetry::DELIVERY_GAPS_TOTAL;
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::jobs::{Job, JobFailure, JobPage, JobStatus};
 use esker_client::api::targets::Skipped;
@@ -19,6 +18,7 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Target;
 use esker_types::BucketName;
 use esker_types::FormatLevel;
+use futures::future::BoxFuture;
 
 impl Deliveries {
     async fn all(&self) -> Result<Vec<(DeliveryId, DeliveryStatus)>, S3Error> {
@@ -124,45 +124,58 @@ impl Deliveries {
     }
 }
 
-#[async_trait]
 impl Family for Deliveries {
-    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
-        let may_see =
-            sender.may_operate(Action::GetStatus).or_else(|_| sender.may_operate(Action::ManageTargets));
-        if visible(may_see)?.is_none() {
-            return Ok(JobPage::default());
-        }
-        let all = self.all().await?;
-        let chosen =
-            all.iter().filter(|(id, _)| filter.bucket.as_ref().is_none_or(|bucket| *bucket == id.name));
-        Ok(JobPage {
-            jobs: chosen.map(|(id, status)| shown(id, status, wait_reason(&all, status))).collect(),
-            next: None,
+    fn list<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        filter: &'a Filter,
+    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+        Box::pin(async move {
+            let may_see =
+                sender.may_operate(Action::GetStatus).or_else(|_| sender.may_operate(Action::ManageTargets));
+            if visible(may_see)?.is_none() {
+                return Ok(JobPage::default());
+            }
+            let all = self.all().await?;
+            let chosen =
+                all.iter().filter(|(id, _)| filter.bucket.as_ref().is_none_or(|bucket| *bucket == id.name));
+            Ok(JobPage {
+                jobs: chosen.map(|(id, status)| shown(id, status, wait_reason(&all, status))).collect(),
+                next: None,
+            })
         })
     }
 
-    async fn steer(&self, sender: &Sender<'_>, job: &str, steer: Steer) -> Result<(), S3Error> {
-        sender.may_operate(Action::ManageTargets)?;
-        let found = self.all().await?.into_iter().find(|(id, _)| id.to_string() == job);
-        let (id, status) = found.ok_or_else(no_such_job)?;
-        let change = match steer {
-            Steer::Pause => DeliveryChange::Pause,
-            Steer::Resume => DeliveryChange::Resume,
-            Steer::Cancel if status.is_ending => DeliveryChange::Cancel,
-            Steer::Cancel if status.replication.is_some() => {
-                let message = "A replication ends with its rules. Remove them with DeleteBucketReplication.";
-                return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-            }
-            Steer::Cancel => {
-                let message = "The bucket still has rules for this target. Remove them first, or drop the backlog with \
+    fn steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        job: &'a str,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            sender.may_operate(Action::ManageTargets)?;
+            let found = self.all().await?.into_iter().find(|(id, _)| id.to_string() == job);
+            let (id, status) = found.ok_or_else(no_such_job)?;
+            let change = match steer {
+                Steer::Pause => DeliveryChange::Pause,
+                Steer::Resume => DeliveryChange::Resume,
+                Steer::Cancel if status.is_ending => DeliveryChange::Cancel,
+                Steer::Cancel if status.replication.is_some() => {
+                    let message =
+                        "A replication ends with its rules. Remove them with DeleteBucketReplication.";
+                    return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+                }
+                Steer::Cancel => {
+                    let message = "The bucket still has rules for this target. Remove them first, or drop the backlog with \
                                `esker target skip --all`.";
-                return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-            }
-        };
-        let drops_events = change == DeliveryChange::Cancel && status.unread > 0;
-        self.change(&id, change).await?;
-        metrics::counter!(DELIVERY_GAPS_TOTAL).increment(u64::from(drops_events));
-        Ok(())
+                    return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+                }
+            };
+            let drops_events = change == DeliveryChange::Cancel && status.unread > 0;
+            self.change(&id, change).await?;
+            metrics::counter!(DELIVERY_GAPS_TOTAL).increment(u64::from(drops_events));
+            Ok(())
+        })
     }
 }
 

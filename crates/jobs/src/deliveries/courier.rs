@@ -2,19 +2,18 @@
 
 use super::Deliveries;
 use super::window::{Item, Subject};
-use async_trait::async_trait;
 use esker_index::command::{DeliveryChange, DeliveryReport};
 use esker_index::query::DeliveryPage;
 use esker_index::records::{ChangeRecord, DeliveryRecord, Position};
 use esker_objects::Objects;
 use esker_s3::S3Error;
 use esker_types::Sequence;
+use futures::future::BoxFuture;
 
 /// Each has at most one item, so that a retry begins with the one that failed, and sends nothing else before that is settled.
 pub(crate) type Steps<I> = Vec<Option<I>>;
 
 /// Turns one delivery's changes into items. It lives as long as a claim.
-#[async_trait]
 pub(crate) trait Courier: Send + Sync + 'static {
     type Item: Item;
     type Recipient: Recipient<Self::Item>;
@@ -37,16 +36,16 @@ pub(crate) trait Courier: Send + Sync + 'static {
     ) -> Result<Vec<Self::Item>, S3Error>;
 
     /// The next steps of a scan, whose items come from no change, if it has such work. The changes up to `read` are ahead of them.
-    async fn scan(
-        &mut self,
-        _objects: &Objects,
+    fn scan<'a>(
+        &'a mut self,
+        _objects: &'a Objects,
         _read: Sequence,
-    ) -> Result<Option<Steps<Self::Item>>, S3Error> {
-        Ok(None)
+    ) -> BoxFuture<'a, Result<Option<Steps<Self::Item>>, S3Error>> {
+        Box::pin(async move { Ok(None) })
     }
 
     /// Looks up the target.
-    async fn recipient(&mut self, all: &Deliveries) -> Result<Self::Recipient, S3Error>;
+    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> BoxFuture<'a, Result<Self::Recipient, S3Error>>;
 
     /// Learns the first item that has failed.
     fn note_failure(&mut self, _item: &Self::Item) {}
@@ -58,7 +57,6 @@ pub(crate) trait Courier: Send + Sync + 'static {
 }
 
 /// A target as it was a moment ago.
-#[async_trait]
 pub(crate) trait Recipient<I>: Clone + Send + Sync + 'static {
     /// Its label in metrics.
     fn kind(&self) -> &'static str;
@@ -67,5 +65,5 @@ pub(crate) trait Recipient<I>: Clone + Send + Sync + 'static {
     fn limits(&self) -> (usize, usize);
 
     /// Returns once all items are settled.
-    async fn send(&self, items: &[I]) -> Result<(), String>;
+    fn send<'a>(&'a self, items: &'a [I]) -> BoxFuture<'a, Result<(), String>>;
 }

@@ -2,7 +2,6 @@
 
 use super::courier::Recipient;
 use super::replication;
-use async_trait::async_trait;
 use esker_client::Client;
 use esker_env::{Backoff, Clock};
 use esker_index::command::{ChangeQueue, QueueChange};
@@ -12,6 +11,7 @@ use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::{Message, Sink, SinkError, Target};
 use esker_types::GroupId;
+use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -108,7 +108,6 @@ impl Destinations {
     }
 }
 
-#[async_trait]
 impl Recipient<Message> for Destination {
     fn kind(&self) -> &'static str {
         match self {
@@ -124,21 +123,24 @@ impl Recipient<Message> for Destination {
         }
     }
 
-    async fn send(&self, messages: &[Message]) -> Result<(), String> {
-        match self {
-            Destination::External { sink, .. } => {
-                for message in messages {
-                    send_with_retries(&**sink, message).await.map_err(|error| error.0)?;
+    fn send<'a>(&'a self, messages: &'a [Message]) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            match self {
+                Destination::External { sink, .. } => {
+                    for message in messages {
+                        send_with_retries(&**sink, message).await.map_err(|error| error.0)?;
+                    }
+                    Ok(())
                 }
-                Ok(())
+                Destination::Queue { objects, target } => {
+                    let change =
+                        QueueChange::Send(messages.iter().map(|message| message.body.clone()).collect());
+                    let command = ChangeQueue { target: target.clone(), change }.into();
+                    let sent = objects.metadata.propose(GroupId::DIRECTORY, command, None).await;
+                    sent.map(drop).map_err(|error| s3_error(error).message.into_owned())
+                }
             }
-            Destination::Queue { objects, target } => {
-                let change = QueueChange::Send(messages.iter().map(|message| message.body.clone()).collect());
-                let command = ChangeQueue { target: target.clone(), change }.into();
-                let sent = objects.metadata.propose(GroupId::DIRECTORY, command, None).await;
-                sent.map(drop).map_err(|error| s3_error(error).message.into_owned())
-            }
-        }
+        })
     }
 }
 

@@ -4,7 +4,6 @@ use super::Deliveries;
 use super::courier::Courier;
 use super::destination::Destination;
 use super::window::{Item, Subject};
-use async_trait::async_trait;
 use bytes::Bytes;
 use esker_index::query::DeliveryPage;
 use esker_index::records::{ChangeRecord, Position};
@@ -15,6 +14,7 @@ use esker_s3::notification::NotificationConfiguration;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Message;
 use esker_types::Timestamp;
+use futures::future::BoxFuture;
 
 /// Writes one delivery's messages.
 pub(crate) struct Composer {
@@ -34,7 +34,6 @@ impl Item for Message {
     }
 }
 
-#[async_trait]
 impl Courier for Composer {
     type Item = Message;
     type Recipient = Destination;
@@ -99,8 +98,8 @@ impl Courier for Composer {
         Ok(messages)
     }
 
-    async fn recipient(&mut self, all: &Deliveries) -> Result<Destination, S3Error> {
-        all.destinations.find(&self.target_id).await
+    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> BoxFuture<'a, Result<Destination, S3Error>> {
+        Box::pin(async move { all.destinations.find(&self.target_id).await })
     }
 }
 

@@ -14,7 +14,6 @@ pub use destination::{NetworkSinks, Sinks};
 
 use crate::job::{Found, SharedKind, Step, StepError};
 use crate::telemetry::{DELIVERY_GAPS_TOTAL, REPLICATION_FAILED_TOTAL};
-use async_trait::async_trait;
 use destination::Destinations;
 use esker_client::api::jobs::{DELIVERY, REPLICATION};
 use esker_index::command::{ChangeDelivery, DeliveryChange};
@@ -26,6 +25,7 @@ use esker_objects::metadata::MetadataClient;
 use esker_objects::refusal::s3_error;
 use esker_s3::S3Error;
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use messages::Composer;
 use replication::{Replicator, Room};
 use std::fmt;
@@ -109,7 +109,6 @@ impl Deliveries {
     }
 }
 
-#[async_trait]
 impl SharedKind for Deliveries {
     type Id = DeliveryId;
     type Job = Claimed;
@@ -123,39 +122,45 @@ impl SharedKind for Deliveries {
         Some(&self.objects.metadata)
     }
 
-    async fn find(&self, group: GroupId) -> Vec<Found<DeliveryId>> {
-        if self.objects.metadata.level(group) < FormatLevel::Five {
-            return Vec::new();
-        }
-        let due =
-            self.objects.metadata.ask(group, ListDeliveries { only_due: true }).await.unwrap_or_default();
-        due.iter()
-            .filter(|status| self.is_due(status))
-            .map(|status| {
-                let id = DeliveryId::new(group, status);
-                let (name, heartbeat, is_vacant) = (id.to_string(), status.revision, !status.is_claimed);
-                Found { kind: id.kind(), id, name, group, heartbeat, is_vacant }
-            })
-            .collect()
-    }
-
-    async fn claim(&self, found: &Found<DeliveryId>) -> Result<Claimed, StepError> {
-        let (id, revision) = (&found.id, found.heartbeat);
-        Ok(match id.kind() {
-            // Rules that are set after they were read raise the revision, so that the claim fails.
-            REPLICATION => Claimed::Objects(Box::new(
-                Worker::claim(self, id, revision, Replicator::load(self, id).await?).await?,
-            )),
-            _ => {
-                Claimed::Events(Box::new(Worker::claim(self, id, revision, Composer::new(&id.target)).await?))
+    fn find(&self, group: GroupId) -> BoxFuture<'_, Vec<Found<DeliveryId>>> {
+        Box::pin(async move {
+            if self.objects.metadata.level(group) < FormatLevel::Five {
+                return Vec::new();
             }
+            let due =
+                self.objects.metadata.ask(group, ListDeliveries { only_due: true }).await.unwrap_or_default();
+            due.iter()
+                .filter(|status| self.is_due(status))
+                .map(|status| {
+                    let id = DeliveryId::new(group, status);
+                    let (name, heartbeat, is_vacant) = (id.to_string(), status.revision, !status.is_claimed);
+                    Found { kind: id.kind(), id, name, group, heartbeat, is_vacant }
+                })
+                .collect()
         })
     }
 
-    async fn step(&self, claimed: &mut Claimed) -> Result<Step, StepError> {
-        match claimed {
-            Claimed::Events(worker) => worker.step(self).await,
-            Claimed::Objects(worker) => worker.step(self).await,
-        }
+    fn claim<'a>(&'a self, found: &'a Found<DeliveryId>) -> BoxFuture<'a, Result<Claimed, StepError>> {
+        Box::pin(async move {
+            let (id, revision) = (&found.id, found.heartbeat);
+            Ok(match id.kind() {
+                // Rules that are set after they were read raise the revision, so that the claim fails.
+                REPLICATION => Claimed::Objects(Box::new(
+                    Worker::claim(self, id, revision, Replicator::load(self, id).await?).await?,
+                )),
+                _ => Claimed::Events(Box::new(
+                    Worker::claim(self, id, revision, Composer::new(&id.target)).await?,
+                )),
+            })
+        })
+    }
+
+    fn step<'a>(&'a self, claimed: &'a mut Claimed) -> BoxFuture<'a, Result<Step, StepError>> {
+        Box::pin(async move {
+            match claimed {
+                Claimed::Events(worker) => worker.step(self).await,
+                Claimed::Objects(worker) => worker.step(self).await,
+            }
+        })
     }
 }

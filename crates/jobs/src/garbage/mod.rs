@@ -16,7 +16,6 @@ mod tests;
 
 use crate::job::{LeaderJob, Pause};
 use crate::telemetry::{GARBAGE_DEFERRED_BLOBS, GARBAGE_RECLAIMED_BYTES};
-use async_trait::async_trait;
 use batches::{BLOBS_MAX, Batch, batches};
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{CommandBody, DeferDeletions, DiscardStaged, DropStripes, ReclaimSteps};
@@ -24,6 +23,7 @@ use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{ListGarbage, ListGarbageAfter, ListStaged};
 use esker_rpc::{BlobStore, Proposer, StorageError, Unconfirmed};
 use esker_types::{BlobId, FormatLevel, GroupId, Timestamp};
+use futures::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,7 +47,6 @@ pub(crate) struct Garbage {
     pub(crate) resume: Option<u64>,
 }
 
-#[async_trait]
 impl LeaderJob for Garbage {
     fn name(&self) -> &'static str {
         "garbage"
@@ -61,12 +60,14 @@ impl LeaderJob for Garbage {
         Pause::Interval(self.interval)
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        // A stale view only delays the collection of staged data.
-        if view.erasure().ever_on {
-            self.discard_abandoned().await?;
-        }
-        self.collect().await
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            // A stale view only delays the collection of staged data.
+            if view.erasure().ever_on {
+                self.discard_abandoned().await?;
+            }
+            self.collect().await
+        })
     }
 }
 

@@ -6,13 +6,13 @@ mod tests;
 
 use crate::job::{LeaderJob, Pause};
 use crate::telemetry::GROUPS_WITHOUT_QUORUM;
-use async_trait::async_trait;
 use esker_cluster::background::Liveness;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::query::Groups;
 use esker_rpc::Proposer;
 use esker_rpc::transport::NodeAddress;
 use esker_types::{GroupId, NodeId, NodeRole, NodeState};
+use futures::future::BoxFuture;
 use plan::{Candidate, Planner};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,6 @@ impl Drop for GroupUpkeep {
 /// Most commands of one round.
 const STEPS_MAX: usize = 16;
 
-#[async_trait]
 impl LeaderJob for GroupUpkeep {
     fn name(&self) -> &'static str {
         "groups"
@@ -63,42 +62,44 @@ impl LeaderJob for GroupUpkeep {
         self.show(0);
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        let is_up = |node: &&NodeId| {
-            view.present(**node).is_some() && self.liveness.of(**node).is_none_or(|it| !it.is_down())
-        };
-        let open = view.raft_groups().further.iter().filter(|(_, entry)| entry.is_open());
-        let stopped = open
-            .filter(|(_, entry)| 2 * entry.voters.iter().filter(is_up).count() <= entry.voters.len())
-            .count();
-        self.show(stopped);
-        if *view.raft_groups() == Groups::default() {
-            return Ok(());
-        }
-        let (mut nodes, mut processes) = (Vec::new(), BTreeSet::new());
-        for (id, record) in view.nodes() {
-            let (info, liveness) = (&record.info, self.liveness.of(*id).unwrap_or_default());
-            if record.state == NodeState::Active
-                && info.roles.has(NodeRole::Metadata)
-                && !liveness.disk_failed
-                && !liveness.overdue
-            {
-                processes.insert(NodeAddress::parse(&info.address).process().map(str::to_owned));
-                let domain = [info.zone.clone(), info.host.clone()];
-                nodes.push(Candidate { id: *id, domain, is_up: !liveness.is_down() });
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            let is_up = |node: &&NodeId| {
+                view.present(**node).is_some() && self.liveness.of(**node).is_none_or(|it| !it.is_down())
+            };
+            let open = view.raft_groups().further.iter().filter(|(_, entry)| entry.is_open());
+            let stopped = open
+                .filter(|(_, entry)| 2 * entry.voters.iter().filter(is_up).count() <= entry.voters.len())
+                .count();
+            self.show(stopped);
+            if *view.raft_groups() == Groups::default() {
+                return Ok(());
             }
-        }
-        let voters = usize::from(view.settings().voters.get());
-        let mut groups = view.raft_groups().clone();
-        for _ in 0..STEPS_MAX {
-            let Some(step) = Planner::new(&nodes, &groups, voters).next(processes.len()) else { break };
-            // A refusal means that the view is old.
-            if self.proposer.propose(GroupId::DIRECTORY, step.clone().into()).await?.is_err() {
-                break;
+            let (mut nodes, mut processes) = (Vec::new(), BTreeSet::new());
+            for (id, record) in view.nodes() {
+                let (info, liveness) = (&record.info, self.liveness.of(*id).unwrap_or_default());
+                if record.state == NodeState::Active
+                    && info.roles.has(NodeRole::Metadata)
+                    && !liveness.disk_failed
+                    && !liveness.overdue
+                {
+                    processes.insert(NodeAddress::parse(&info.address).process().map(str::to_owned));
+                    let domain = [info.zone.clone(), info.host.clone()];
+                    nodes.push(Candidate { id: *id, domain, is_up: !liveness.is_down() });
+                }
             }
-            tracing::info!(group = step.group.0, change = ?step.change, "changed the plan of a group");
-            groups = self.proposer.groups().await?;
-        }
-        Ok(())
+            let voters = usize::from(view.settings().voters.get());
+            let mut groups = view.raft_groups().clone();
+            for _ in 0..STEPS_MAX {
+                let Some(step) = Planner::new(&nodes, &groups, voters).next(processes.len()) else { break };
+                // A refusal means that the view is old.
+                if self.proposer.propose(GroupId::DIRECTORY, step.clone().into()).await?.is_err() {
+                    break;
+                }
+                tracing::info!(group = step.group.0, change = ?step.change, "changed the plan of a group");
+                groups = self.proposer.groups().await?;
+            }
+            Ok(())
+        })
     }
 }

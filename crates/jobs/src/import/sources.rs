@@ -1,10 +1,10 @@
 //! How an import reaches its source. The simulator has no HTTP, and supplies its own way.
 
-use async_trait::async_trait;
 use esker_client::api::import::{ImportRequest, ImportStatus};
 use esker_client::source::{Product, S3Bucket, SourceBucket, SourceError};
 use esker_client::{Client, Endpoint, Keys, Policy};
 use esker_env::Backoff;
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,10 +16,13 @@ const POLICY: Policy = Policy {
 };
 
 /// Opens the sources of imports.
-#[async_trait]
 pub trait Sources: Send + Sync {
     /// Checks that the source accepts the request's keys and has the bucket.
-    async fn open(&self, request: &ImportRequest, bucket: &str) -> Result<ImportSource, SourceError>;
+    fn open<'a>(
+        &'a self,
+        request: &'a ImportRequest,
+        bucket: &'a str,
+    ) -> BoxFuture<'a, Result<ImportSource, SourceError>>;
 }
 
 /// A bucket that was opened.
@@ -36,30 +39,35 @@ pub struct ImportSource {
 #[derive(Clone, Copy, Debug)]
 pub struct HttpSources;
 
-#[async_trait]
 impl Sources for HttpSources {
-    async fn open(&self, request: &ImportRequest, bucket: &str) -> Result<ImportSource, SourceError> {
-        let keys = Keys {
-            access_key: request.access_key.clone(),
-            secret_key: request.secret_key.clone(),
-            session_token: request.session_token.clone(),
-        };
-        let client = Client::connect_with_pem(
-            Endpoint::parse(&request.source)?,
-            request.ca.as_deref(),
-            "--source-ca",
-        )?;
-        let client = client.signed(keys.into(), &request.region).with_policy(POLICY);
-        let opened = S3Bucket::connect(client.clone(), bucket).await?;
-        let product = opened.product();
-        let status = match product {
-            // The keys may lack the permission, and earlier releases the request.
-            Product::Esker => match client.import_status(bucket).await {
-                Err(error) if error.is_transient() => return Err(error.into()),
-                status => status.ok(),
-            },
-            _ => None,
-        };
-        Ok(ImportSource { bucket: Arc::new(opened), product, status })
+    fn open<'a>(
+        &'a self,
+        request: &'a ImportRequest,
+        bucket: &'a str,
+    ) -> BoxFuture<'a, Result<ImportSource, SourceError>> {
+        Box::pin(async move {
+            let keys = Keys {
+                access_key: request.access_key.clone(),
+                secret_key: request.secret_key.clone(),
+                session_token: request.session_token.clone(),
+            };
+            let client = Client::connect_with_pem(
+                Endpoint::parse(&request.source)?,
+                request.ca.as_deref(),
+                "--source-ca",
+            )?;
+            let client = client.signed(keys.into(), &request.region).with_policy(POLICY);
+            let opened = S3Bucket::connect(client.clone(), bucket).await?;
+            let product = opened.product();
+            let status = match product {
+                // The keys may lack the permission, and earlier releases the request.
+                Product::Esker => match client.import_status(bucket).await {
+                    Err(error) if error.is_transient() => return Err(error.into()),
+                    status => status.ok(),
+                },
+                _ => None,
+            };
+            Ok(ImportSource { bucket: Arc::new(opened), product, status })
+        })
     }
 }

@@ -15,13 +15,13 @@ mod walk;
 mod tests;
 
 use crate::job::{LeaderJob, Pause};
-use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::clock::is_far_ahead;
 use esker_index::query::{LifecycleBucket, ListLifecycleBuckets};
 use esker_rpc::Proposer;
 use esker_s3::lifecycle::{Calendar, LifecycleConfiguration};
 use esker_types::{FormatLevel, GroupId, Timestamp};
+use futures::future::BoxFuture;
 use std::time::Duration;
 use walk::{Turn, Walk};
 
@@ -54,7 +54,6 @@ impl Default for Steps {
     }
 }
 
-#[async_trait]
 impl LeaderJob for Lifecycle {
     fn name(&self) -> &'static str {
         "lifecycle"
@@ -71,23 +70,25 @@ impl LeaderJob for Lifecycle {
         Pause::Interval(if goes_on { Duration::ZERO } else { self.interval.min(quarter) })
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        self.is_behind = false;
-        if self.proposer.level(self.group) < FormatLevel::Three {
-            return Ok(());
-        }
-        let (mut after, mut failed) = (None, None);
-        loop {
-            let query = ListLifecycleBuckets { after, limit: BUCKETS_PER_QUERY };
-            let buckets = self.proposer.ask(self.group, query).await?;
-            let Some(last) = buckets.last() else { return failed.map_or(Ok(()), Err) };
-            after = Some(last.bucket);
-            let now = self.proposer.expiry_time(self.group).await?;
-            for bucket in buckets {
-                // The others don't wait for one that fails.
-                failed = self.tend(bucket, now).await.err().or(failed);
+    fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            self.is_behind = false;
+            if self.proposer.level(self.group) < FormatLevel::Three {
+                return Ok(());
             }
-        }
+            let (mut after, mut failed) = (None, None);
+            loop {
+                let query = ListLifecycleBuckets { after, limit: BUCKETS_PER_QUERY };
+                let buckets = self.proposer.ask(self.group, query).await?;
+                let Some(last) = buckets.last() else { return failed.map_or(Ok(()), Err) };
+                after = Some(last.bucket);
+                let now = self.proposer.expiry_time(self.group).await?;
+                for bucket in buckets {
+                    // The others don't wait for one that fails.
+                    failed = self.tend(bucket, now).await.err().or(failed);
+                }
+            }
+        })
     }
 }
 

@@ -16,7 +16,6 @@ pub(crate) use warnings::warnings;
 
 use crate::deliveries::Deliveries;
 use crate::job::{Found, SharedKind, Step, StepError};
-use async_trait::async_trait;
 use esker_client::api::mirrors::MIRROR;
 use esker_index::command::{ChangeMirror, CommandBody, MirrorChange};
 use esker_index::outcome::Done;
@@ -29,6 +28,7 @@ use esker_objects::refusal::s3_error;
 use esker_objects::route::Route;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, broadcast};
@@ -102,7 +102,6 @@ pub(crate) enum Task {
     Check(Route, Box<FormerSource>),
 }
 
-#[async_trait]
 impl SharedKind for Mirrors {
     type Id = (GroupId, BucketId);
     type Job = Task;
@@ -120,44 +119,57 @@ impl SharedKind for Mirrors {
         Some(&self.objects.metadata)
     }
 
-    async fn find(&self, group: GroupId) -> Vec<Found<Self::Id>> {
-        if self.objects.metadata.level(group) < FormatLevel::Five {
-            return Vec::new();
-        }
-        let mirrors = self.objects.metadata.ask(group, ListMirrors {}).await.unwrap_or_default();
-        mirrors
-            .into_iter()
-            .filter_map(|status| {
-                let (heartbeat, is_vacant) = match (status.record.link, status.record.warnings.former_source)
-                {
-                    (Some(link), _) if !link.is_paused => (link.heartbeat, link.claim == 0),
-                    (None, Some(former)) => (former.heartbeat, former.heartbeat == 0),
-                    _ => return None,
-                };
-                let name = show::job_id(&status.name);
-                Some(Found { id: (group, status.bucket), kind: MIRROR, name, group, heartbeat, is_vacant })
-            })
-            .collect()
-    }
-
-    async fn claim(&self, found: &Found<Self::Id>) -> Result<Task, StepError> {
-        let (route, claim) =
-            (Route { group: found.id.0, bucket: found.id.1 }, self.objects.random.u64().max(1));
-        let MirrorRecord { link, warnings, .. } = self.status(route).await?.record;
-        if let (None, Some(former)) = (link, warnings.former_source) {
-            return Ok(Task::Check(route, Box::new(former)));
-        }
-        self.change(route, MirrorChange::Claim { heartbeat: found.heartbeat, claim }).await?;
-        Ok(Task::Follow(Box::new(Worker::new(self.clone(), route, claim))))
-    }
-
-    async fn step(&self, task: &mut Task) -> Result<Step, StepError> {
-        match task {
-            Task::Follow(worker) => worker.step().await.map(|()| Step::More { commands: 0 }),
-            Task::Check(route, former) => {
-                self.check_former_source(*route, former).await?;
-                Ok(Step::Finished)
+    fn find(&self, group: GroupId) -> BoxFuture<'_, Vec<Found<Self::Id>>> {
+        Box::pin(async move {
+            if self.objects.metadata.level(group) < FormatLevel::Five {
+                return Vec::new();
             }
-        }
+            let mirrors = self.objects.metadata.ask(group, ListMirrors {}).await.unwrap_or_default();
+            mirrors
+                .into_iter()
+                .filter_map(|status| {
+                    let (heartbeat, is_vacant) =
+                        match (status.record.link, status.record.warnings.former_source) {
+                            (Some(link), _) if !link.is_paused => (link.heartbeat, link.claim == 0),
+                            (None, Some(former)) => (former.heartbeat, former.heartbeat == 0),
+                            _ => return None,
+                        };
+                    let name = show::job_id(&status.name);
+                    Some(Found {
+                        id: (group, status.bucket),
+                        kind: MIRROR,
+                        name,
+                        group,
+                        heartbeat,
+                        is_vacant,
+                    })
+                })
+                .collect()
+        })
+    }
+
+    fn claim<'a>(&'a self, found: &'a Found<Self::Id>) -> BoxFuture<'a, Result<Task, StepError>> {
+        Box::pin(async move {
+            let (route, claim) =
+                (Route { group: found.id.0, bucket: found.id.1 }, self.objects.random.u64().max(1));
+            let MirrorRecord { link, warnings, .. } = self.status(route).await?.record;
+            if let (None, Some(former)) = (link, warnings.former_source) {
+                return Ok(Task::Check(route, Box::new(former)));
+            }
+            self.change(route, MirrorChange::Claim { heartbeat: found.heartbeat, claim }).await?;
+            Ok(Task::Follow(Box::new(Worker::new(self.clone(), route, claim))))
+        })
+    }
+
+    fn step<'a>(&'a self, task: &'a mut Task) -> BoxFuture<'a, Result<Step, StepError>> {
+        Box::pin(async move {
+            match task {
+                Task::Follow(worker) => worker.step().await.map(|()| Step::More { commands: 0 }),
+                Task::Check(route, former) => {
+                    self.check_former_source(*route, former).await?;
+                    Ok(Step::Finished)
+                }
+            }
+        })
     }
 }

@@ -2,7 +2,6 @@
 
 use super::{Mirrors, warnings};
 use crate::request::{Family, Filter, Steer, actions, bucket_name, split_id, visible};
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::Held;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
@@ -17,6 +16,7 @@ use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::FormatLevel;
 use esker_types::{BucketName, Timestamp};
+use futures::future::BoxFuture;
 
 pub(super) fn job_id(bucket: &BucketName) -> String {
     format!("{MIRROR}:{bucket}")
@@ -86,30 +86,42 @@ impl Mirrors {
     }
 }
 
-#[async_trait]
 impl Family for Mirrors {
-    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
-        if visible(may_see(sender))?.is_none() {
-            return Ok(JobPage::default());
-        }
-        let is_wanted =
-            |mirror: &Mirror| filter.bucket.as_ref().is_none_or(|name| name.as_str() == mirror.bucket);
-        Ok(JobPage {
-            jobs: self.overview().await?.mirrors.into_iter().filter(is_wanted).map(job).collect(),
-            next: None,
+    fn list<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        filter: &'a Filter,
+    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+        Box::pin(async move {
+            if visible(may_see(sender))?.is_none() {
+                return Ok(JobPage::default());
+            }
+            let is_wanted =
+                |mirror: &Mirror| filter.bucket.as_ref().is_none_or(|name| name.as_str() == mirror.bucket);
+            Ok(JobPage {
+                jobs: self.overview().await?.mirrors.into_iter().filter(is_wanted).map(job).collect(),
+                next: None,
+            })
         })
     }
 
-    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
-        sender.may_operate(Action::ManageMirrors)?;
-        if steer == Steer::Cancel {
-            let message = "A mirror ends with `esker mirror promote`, or while it is filling with `esker mirror discard`.";
-            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-        }
-        let route = self.objects.fresh_route(&bucket_name(split_id(id).1)?).await?;
-        self.change(route, MirrorChange::Pause(steer == Steer::Pause)).await?;
-        self.hurry(route);
-        Ok(())
+    fn steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            sender.may_operate(Action::ManageMirrors)?;
+            if steer == Steer::Cancel {
+                let message = "A mirror ends with `esker mirror promote`, or while it is filling with `esker mirror discard`.";
+                return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+            }
+            let route = self.objects.fresh_route(&bucket_name(split_id(id).1)?).await?;
+            self.change(route, MirrorChange::Pause(steer == Steer::Pause)).await?;
+            self.hurry(route);
+            Ok(())
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The upkeep of snapshots, on the state machine in memory.
 
 use super::*;
+use async_trait::async_trait;
 use esker_cluster::topology::Topology;
 use esker_env::{ManualClock, SeededRandom};
 use esker_index::command::{ChangeIdentities, CommandBody, NewData, RaiseLevel};

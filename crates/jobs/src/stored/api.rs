@@ -3,7 +3,6 @@
 use super::fillers::is_filler;
 use super::{CREATOR_BYTES_MAX, Parameters, Prepared, Stored, StoredJobs, kind_named, name};
 use crate::request::{Family, Filter, Steer, actions, no_such_job, visible};
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::import::FINISH;
 use esker_client::api::jobs::{self as reply, Job, JobFailure, JobPage};
@@ -19,6 +18,7 @@ use esker_s3::request::query::Query;
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use futures::future::BoxFuture;
 
 /// How many of a group's places only operators can take.
 const RESERVED: usize = JobRecord::OWN_UNFINISHED_MAX;
@@ -121,57 +121,75 @@ impl StoredJobs {
     }
 }
 
-#[async_trait]
 impl Family for StoredJobs {
-    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
-        let (mut shown, now) = (Vec::new(), self.objects.now());
-        let account = sender.caller.principal.account().map(|account| account.id.to_string());
-        for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
-            let records =
-                self.objects.metadata.ask(group, ListJobs { with_ended: filter.with_ended }).await?;
-            for record in records.into_iter().filter(|record| !record.has_expired(now)) {
-                let job = Stored::decode(group, record.clone()).ok();
-                let is_wanted = match (&filter.bucket, &job) {
-                    // A fork is a job of its source, too.
-                    (Some(bucket), Some(job)) => {
-                        [job.parameter("bucket"), job.parameter("of")].contains(&bucket.as_str())
+    fn list<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        filter: &'a Filter,
+    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+        Box::pin(async move {
+            let (mut shown, now) = (Vec::new(), self.objects.now());
+            let account = sender.caller.principal.account().map(|account| account.id.to_string());
+            for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
+                let records =
+                    self.objects.metadata.ask(group, ListJobs { with_ended: filter.with_ended }).await?;
+                for record in records.into_iter().filter(|record| !record.has_expired(now)) {
+                    let job = Stored::decode(group, record.clone()).ok();
+                    let is_wanted = match (&filter.bucket, &job) {
+                        // A fork is a job of its source, too.
+                        (Some(bucket), Some(job)) => {
+                            [job.parameter("bucket"), job.parameter("of")].contains(&bucket.as_str())
+                        }
+                        // A bucket's policy may admit other accounts, which must not learn its name here.
+                        (None, Some(job)) => job.creator.account() == account.as_deref(),
+                        (bucket, None) => bucket.is_none(),
+                    };
+                    if is_wanted && visible(may_see(sender, job.as_ref()).await)?.is_some() {
+                        shown.push(describe(record));
                     }
-                    // A bucket's policy may admit other accounts, which must not learn its name here.
-                    (None, Some(job)) => job.creator.account() == account.as_deref(),
-                    (bucket, None) => bucket.is_none(),
-                };
-                if is_wanted && visible(may_see(sender, job.as_ref()).await)?.is_some() {
-                    shown.push(describe(record));
                 }
             }
-        }
-        Ok(JobPage { jobs: shown, next: None })
+            Ok(JobPage { jobs: shown, next: None })
+        })
     }
 
-    async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
-        let Some((group, record)) = self.get(id).await? else { return Ok(None) };
-        may_see(sender, Stored::decode(group, record.clone()).ok().as_ref()).await?;
-        Ok(Some(describe(record)))
+    fn show<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Job>, S3Error>> {
+        Box::pin(async move {
+            let Some((group, record)) = self.get(id).await? else { return Ok(None) };
+            may_see(sender, Stored::decode(group, record.clone()).ok().as_ref()).await?;
+            Ok(Some(describe(record)))
+        })
     }
 
-    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
-        let (group, record) = self.get(id).await?.ok_or_else(no_such_job)?;
-        let job = record.id;
-        match Stored::decode(group, record) {
-            Ok(stored) => stored.kind.may_steer(sender, &stored, steer).await?,
-            Err(_) => admit_operator(sender)?,
-        }
-        let state = match steer {
-            Steer::Pause => JobState::Paused(None),
-            Steer::Resume => JobState::Running,
-            Steer::Cancel => JobState::Cancelled,
-        };
-        // The creator always stays: another key or session of the same user may have wider permissions.
-        self.commit(group, ChangeJob::State { job, revision: None, state, creator: None }.into()).await?;
-        if steer == Steer::Resume {
-            let _ = self.handovers.send((group, job));
-        }
-        Ok(())
+    fn steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            let (group, record) = self.get(id).await?.ok_or_else(no_such_job)?;
+            let job = record.id;
+            match Stored::decode(group, record) {
+                Ok(stored) => stored.kind.may_steer(sender, &stored, steer).await?,
+                Err(_) => admit_operator(sender)?,
+            }
+            let state = match steer {
+                Steer::Pause => JobState::Paused(None),
+                Steer::Resume => JobState::Running,
+                Steer::Cancel => JobState::Cancelled,
+            };
+            // The creator always stays: another key or session of the same user may have wider permissions.
+            self.commit(group, ChangeJob::State { job, revision: None, state, creator: None }.into()).await?;
+            if steer == Steer::Resume {
+                let _ = self.handovers.send((group, job));
+            }
+            Ok(())
+        })
     }
 }
 

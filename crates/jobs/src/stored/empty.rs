@@ -14,7 +14,6 @@ use super::fillers::FILLING;
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::remover::{Remover, VersionRef};
 use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
-use async_trait::async_trait;
 use esker_access::{Action, Operation as Row, Removal};
 use esker_index::command::{AbortUpload, CommandBody, Guard, StepEnd, Target};
 use esker_index::outcome::Refusal;
@@ -28,6 +27,7 @@ use esker_s3::request::operation::AbortMultipartUpload;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, MfaDelete, ObjectKey, Sequence};
+use futures::future::BoxFuture;
 use futures::future::join_all;
 use std::sync::Arc;
 
@@ -40,112 +40,135 @@ pub(super) struct Empty;
 /// The keys that a step had to leave, each with the reason.
 type Failures = Vec<(String, String)>;
 
-#[async_trait]
 impl Kind for Empty {
-    async fn prepare(
-        &self,
-        jobs: &StoredJobs,
-        sender: &Sender<'_>,
-        given: &Query,
-        _body: &[u8],
-    ) -> Result<Prepared, S3Error> {
-        let objects = &*jobs.objects;
-        let (bucket, prefix) =
-            (bucket_name(required(given, "bucket")?)?, given.get("prefix").unwrap_or_default());
-        if !prefix.is_empty() && ObjectKey::parse(prefix.to_owned()).is_err() {
-            return Err(S3Error::message(ErrorCode::InvalidArgument, "The prefix is longer than any key."));
-        }
-        let access = objects.bucket_access(&bucket).await?;
-        if access.is_filling_fork() {
-            authorize_prefix(sender, &bucket, prefix).await?;
-            return Err(fork_filling());
-        }
-        if let Some(source) = access.mirrored() {
-            authorize_prefix(sender, &bucket, prefix).await?;
-            return Err(bucket_is_mirror(Some(&source)));
-        }
-        let is_filling = access.is_filling();
-        if !is_filling {
-            may_start(&authorize_prefix(sender, &bucket, prefix).await?.for_incarnation(access.id)?, prefix)?;
-        } else if let Err(error) = may_empty_filling(sender) {
-            // That the bucket is being imported is for those to know who may list it.
-            authorize_prefix(sender, &bucket, prefix).await?;
-            return Err(error);
-        }
-        let (route, summary) = objects.bucket(&access.bound).await?;
-        if summary.mfa_delete == Some(MfaDelete::Enabled) {
-            return Err(needs_mfa_code());
-        }
-        let parameters = [
-            ("bucket", bucket.to_string()),
-            ("prefix", prefix.to_owned()),
-            ("sequence", summary.sequence.0.to_string()),
-        ];
-        let mut parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
-        if is_filling {
-            parameters.insert(FILLING.to_owned(), "true".to_owned());
-        }
-        Ok(Prepared::new(Some(route), parameters))
-    }
-
-    async fn may_see(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error> {
-        if is_filling(job) && may_empty_filling(sender).is_ok() {
-            return Ok(());
-        }
-        admit(sender, job).await.map(drop)
-    }
-
-    async fn may_steer(&self, sender: &Sender<'_>, job: &Stored, steer: Steer) -> Result<(), S3Error> {
-        if is_filling(job) {
-            return may_empty_filling(sender);
-        }
-        let allowed = admit(sender, job).await?;
-        allowed.may_steer(&job.creator)?;
-        if steer == Steer::Resume { may_start(&allowed, job.parameter("prefix")) } else { Ok(()) }
-    }
-
-    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        let allowed = if is_filling(job) {
-            may_empty_filling(creator)?;
-            jobs.become_sole_filler(job).await?;
-            None
-        } else {
-            Some(admit(creator, job).await?)
-        };
-        let position =
-            job.position()?.unwrap_or_else(|| Position::start(job.parameter("bucket"), List::Noncurrent));
-        let bucket = position.bucket_name()?;
-        let step = Emptying {
-            jobs,
-            job,
-            allowed: allowed.as_ref(),
-            bucket: &bucket,
-            route: job.route()?,
-            remover: jobs.remover(job)?,
-            requester: creator.requester(None),
-            is_first_pass: position.list == List::Noncurrent,
-        };
-        let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
-        let ((commands, failures), next) = if position.list == List::Uploads {
-            if let Some(allowed) = &allowed {
-                allowed.may_on_bucket(Row::ListMultipartUploads)?;
+    fn prepare<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        sender: &'a Sender<'a>,
+        given: &'a Query,
+        _body: &'a [u8],
+    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+        Box::pin(async move {
+            let objects = &*jobs.objects;
+            let (bucket, prefix) =
+                (bucket_name(required(given, "bucket")?)?, given.get("prefix").unwrap_or_default());
+            if !prefix.is_empty() && ObjectKey::parse(prefix.to_owned()).is_err() {
+                return Err(S3Error::message(
+                    ErrorCode::InvalidArgument,
+                    "The prefix is longer than any key.",
+                ));
             }
-            let (uploads, next) = walk(UPLOADS_PER_STEP).uploads(&jobs.objects, &position).await?;
-            (step.abort(creator, uploads).await?, next)
-        } else {
-            let (versions, next) = walk(VERSIONS_PER_STEP).versions(&jobs.objects, &position).await?;
-            (step.remove(versions).await?, next)
-        };
-        let following = match position.list {
-            List::Noncurrent => Some(List::Versions),
-            List::Versions => Some(List::Uploads),
-            List::Uploads | List::Kept => None,
-        };
-        let next = next.or_else(|| following.map(|list| Position::start(&position.bucket, list)));
-        Ok(Progress {
-            commands,
-            last: None,
-            end: StepEnd { next: next.as_ref().map(Position::to_text), failures },
+            let access = objects.bucket_access(&bucket).await?;
+            if access.is_filling_fork() {
+                authorize_prefix(sender, &bucket, prefix).await?;
+                return Err(fork_filling());
+            }
+            if let Some(source) = access.mirrored() {
+                authorize_prefix(sender, &bucket, prefix).await?;
+                return Err(bucket_is_mirror(Some(&source)));
+            }
+            let is_filling = access.is_filling();
+            if !is_filling {
+                may_start(
+                    &authorize_prefix(sender, &bucket, prefix).await?.for_incarnation(access.id)?,
+                    prefix,
+                )?;
+            } else if let Err(error) = may_empty_filling(sender) {
+                // That the bucket is being imported is for those to know who may list it.
+                authorize_prefix(sender, &bucket, prefix).await?;
+                return Err(error);
+            }
+            let (route, summary) = objects.bucket(&access.bound).await?;
+            if summary.mfa_delete == Some(MfaDelete::Enabled) {
+                return Err(needs_mfa_code());
+            }
+            let parameters = [
+                ("bucket", bucket.to_string()),
+                ("prefix", prefix.to_owned()),
+                ("sequence", summary.sequence.0.to_string()),
+            ];
+            let mut parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
+            if is_filling {
+                parameters.insert(FILLING.to_owned(), "true".to_owned());
+            }
+            Ok(Prepared::new(Some(route), parameters))
+        })
+    }
+
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            if is_filling(job) && may_empty_filling(sender).is_ok() {
+                return Ok(());
+            }
+            admit(sender, job).await.map(drop)
+        })
+    }
+
+    fn may_steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        job: &'a Stored,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            if is_filling(job) {
+                return may_empty_filling(sender);
+            }
+            let allowed = admit(sender, job).await?;
+            allowed.may_steer(&job.creator)?;
+            if steer == Steer::Resume { may_start(&allowed, job.parameter("prefix")) } else { Ok(()) }
+        })
+    }
+
+    fn step<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        creator: &'a Sender<'a>,
+        job: &'a Stored,
+    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+        Box::pin(async move {
+            let allowed = if is_filling(job) {
+                may_empty_filling(creator)?;
+                jobs.become_sole_filler(job).await?;
+                None
+            } else {
+                Some(admit(creator, job).await?)
+            };
+            let position =
+                job.position()?.unwrap_or_else(|| Position::start(job.parameter("bucket"), List::Noncurrent));
+            let bucket = position.bucket_name()?;
+            let step = Emptying {
+                jobs,
+                job,
+                allowed: allowed.as_ref(),
+                bucket: &bucket,
+                route: job.route()?,
+                remover: jobs.remover(job)?,
+                requester: creator.requester(None),
+                is_first_pass: position.list == List::Noncurrent,
+            };
+            let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
+            let ((commands, failures), next) = if position.list == List::Uploads {
+                if let Some(allowed) = &allowed {
+                    allowed.may_on_bucket(Row::ListMultipartUploads)?;
+                }
+                let (uploads, next) = walk(UPLOADS_PER_STEP).uploads(&jobs.objects, &position).await?;
+                (step.abort(creator, uploads).await?, next)
+            } else {
+                let (versions, next) = walk(VERSIONS_PER_STEP).versions(&jobs.objects, &position).await?;
+                (step.remove(versions).await?, next)
+            };
+            let following = match position.list {
+                List::Noncurrent => Some(List::Versions),
+                List::Versions => Some(List::Uploads),
+                List::Uploads | List::Kept => None,
+            };
+            let next = next.or_else(|| following.map(|list| Position::start(&position.bucket, list)));
+            Ok(Progress {
+                commands,
+                last: None,
+                end: StepEnd { next: next.as_ref().map(Position::to_text), failures },
+            })
         })
     }
 }

@@ -5,7 +5,6 @@
 
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::request::{Steer, authorize_prefix, bucket_name, may_create, required};
-use async_trait::async_trait;
 use esker_index::command::{
     CommandBody, FinishFilling, Guard, Origin, SealBucket, ShareVersions, SharedVersion, StartFork, StepEnd,
 };
@@ -28,6 +27,7 @@ use esker_s3::request::view::{SEPARATOR, parse_moment};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::KEY_BYTES_MAX;
 use esker_types::{BucketId, BucketName, ObjectKey, Sequence, VersioningState};
+use futures::future::BoxFuture;
 use futures::future::join_all;
 
 /// Twelve commands, which are in flight together.
@@ -41,111 +41,135 @@ const DENIED: &str = "the fork's creator may not copy it";
 
 pub(super) struct Fork;
 
-#[async_trait]
 impl Kind for Fork {
-    async fn prepare(
-        &self,
-        jobs: &StoredJobs,
-        sender: &Sender<'_>,
-        given: &Query,
-        _body: &[u8],
-    ) -> Result<Prepared, S3Error> {
-        let (objects, request) = (&*jobs.objects, ForkRequest::parse(given)?);
-        let (reader, writer) = (
-            authorize_prefix(sender, &request.source, request.prefix).await?,
-            may_create(sender, &request.name).await?,
-        );
-        // Anonymous senders can't have jobs, and must not leave a bucket behind.
-        sender.creator()?;
-        let source = reader.bucket()?;
-        if source.is_filling() {
-            return Err(objects.no_past(&source.bound).await);
-        }
-        let at = match given.get("at").map(parse_moment).transpose()? {
-            Some(moment) => Some(reader.view(&source.bound, moment).await?.sequence),
-            None => None,
-        };
-        if at.is_some_and(|at| source.has_imported_past(at)) && !request.accepts_incomplete {
-            let message = "The moment is before the bucket was filled by its import or fork, so objects may be missing. \
+    fn prepare<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        sender: &'a Sender<'a>,
+        given: &'a Query,
+        _body: &'a [u8],
+    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+        Box::pin(async move {
+            let (objects, request) = (&*jobs.objects, ForkRequest::parse(given)?);
+            let (reader, writer) = (
+                authorize_prefix(sender, &request.source, request.prefix).await?,
+                may_create(sender, &request.name).await?,
+            );
+            // Anonymous senders can't have jobs, and must not leave a bucket behind.
+            sender.creator()?;
+            let source = reader.bucket()?;
+            if source.is_filling() {
+                return Err(objects.no_past(&source.bound).await);
+            }
+            let at = match given.get("at").map(parse_moment).transpose()? {
+                Some(moment) => Some(reader.view(&source.bound, moment).await?.sequence),
+                None => None,
+            };
+            if at.is_some_and(|at| source.has_imported_past(at)) && !request.accepts_incomplete {
+                let message = "The moment is before the bucket was filled by its import or fork, so objects may be missing. \
                            Pass --incomplete to fork the versions that are left.";
-            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-        }
-        let route = create(objects, &writer, &request.name, source).await?;
-        let start =
-            StartFork { bucket: route.bucket, source: source.id, at, keep_seconds: request.keep_seconds };
-        if let Err(error) = jobs.commit(route.group, CommandBody::from(start).with(Guard::Filler)).await {
-            abandon(jobs, &request.name, route).await;
-            return Err(error);
-        }
-        let listed =
-            objects.metadata.ask(route.group, ListSnapshots { bucket: route.bucket, key: None }).await?;
-        let at = listed.and_then(|listed| listed.own_fork).ok_or(ErrorCode::NoSuchBucket)?.at;
-        let parameters = [
-            ("bucket", request.name.to_string()),
-            ("of", request.source.to_string()),
-            ("prefix", request.prefix.to_owned()),
-            ("at", at.0.to_string()),
-            ("incomplete", request.accepts_incomplete.to_string()),
-            (SOURCE, source.id.0.to_string()),
-        ];
-        let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
-        Ok(Prepared::new(Some(route), parameters))
+                return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+            }
+            let route = create(objects, &writer, &request.name, source).await?;
+            let start =
+                StartFork { bucket: route.bucket, source: source.id, at, keep_seconds: request.keep_seconds };
+            if let Err(error) = jobs.commit(route.group, CommandBody::from(start).with(Guard::Filler)).await {
+                abandon(jobs, &request.name, route).await;
+                return Err(error);
+            }
+            let listed =
+                objects.metadata.ask(route.group, ListSnapshots { bucket: route.bucket, key: None }).await?;
+            let at = listed.and_then(|listed| listed.own_fork).ok_or(ErrorCode::NoSuchBucket)?.at;
+            let parameters = [
+                ("bucket", request.name.to_string()),
+                ("of", request.source.to_string()),
+                ("prefix", request.prefix.to_owned()),
+                ("at", at.0.to_string()),
+                ("incomplete", request.accepts_incomplete.to_string()),
+                (SOURCE, source.id.0.to_string()),
+            ];
+            let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
+            Ok(Prepared::new(Some(route), parameters))
+        })
     }
 
-    async fn abandon(&self, jobs: &StoredJobs, given: &Query, route: Option<Route>) {
-        if let (Ok(request), Some(route)) = (ForkRequest::parse(given), route) {
-            abandon(jobs, &request.name, route).await;
-        }
+    fn abandon<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        given: &'a Query,
+        route: Option<Route>,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let (Ok(request), Some(route)) = (ForkRequest::parse(given), route) {
+                abandon(jobs, &request.name, route).await;
+            }
+        })
     }
 
-    async fn may_see(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error> {
-        if is_creator(sender, job) { Ok(()) } else { admit(sender, job).await.map(drop) }
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(
+            async move { if is_creator(sender, job) { Ok(()) } else { admit(sender, job).await.map(drop) } },
+        )
     }
 
     /// The source's owners may end a fork that holds its versions. A creator who has lost access to the source may only cancel,
     /// since any other change would prolong that hold.
-    async fn may_steer(&self, sender: &Sender<'_>, job: &Stored, steer: Steer) -> Result<(), S3Error> {
-        match (is_creator(sender, job), steer) {
-            (true, Steer::Cancel) => Ok(()),
-            (true, _) => admit(sender, job).await.map(drop),
-            (false, _) => admit(sender, job).await?.may_steer(&job.creator).map(drop),
-        }
+    fn may_steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        job: &'a Stored,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            match (is_creator(sender, job), steer) {
+                (true, Steer::Cancel) => Ok(()),
+                (true, _) => admit(sender, job).await.map(drop),
+                (false, _) => admit(sender, job).await?.may_steer(&job.creator).map(drop),
+            }
+        })
     }
 
-    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        let name = bucket_name(job.parameter("bucket"))?;
-        let step = Filling {
-            objects: &jobs.objects,
-            job,
-            reader: admit(creator, job).await?,
-            writer: may_create(creator, &name).await?,
-            name,
-            at: Sequence(job.parameter("at").parse().map_err(|_| ErrorCode::InternalError)?),
-        };
-        let after = Some(job.record.cursor.clone()).filter(|cursor| !cursor.is_empty());
-        let listing = Listing {
-            bucket: &step.reader.bucket()?.bound,
-            filter: KeyFilter { prefix: job.parameter("prefix").to_owned(), delimiter: None },
-            after: after.map(|key| PastMarker { key, version: None, is_inside: false }),
-            limit: VERSIONS_PER_STEP,
-        };
-        let page = jobs.objects.list_at(Listed::Current, listing, step.at.into()).await?;
-        let (mut versions, mut failures) = (Vec::new(), Vec::new());
-        for listed in page.entries {
-            match step.decide(&listed).await? {
-                Ok(version) => versions.push(version),
-                Err(reason) => failures.push(step.leave_out(&listed.entry.key, reason)?),
+    fn step<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        creator: &'a Sender<'a>,
+        job: &'a Stored,
+    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+        Box::pin(async move {
+            let name = bucket_name(job.parameter("bucket"))?;
+            let step = Filling {
+                objects: &jobs.objects,
+                job,
+                reader: admit(creator, job).await?,
+                writer: may_create(creator, &name).await?,
+                name,
+                at: Sequence(job.parameter("at").parse().map_err(|_| ErrorCode::InternalError)?),
+            };
+            let after = Some(job.record.cursor.clone()).filter(|cursor| !cursor.is_empty());
+            let listing = Listing {
+                bucket: &step.reader.bucket()?.bound,
+                filter: KeyFilter { prefix: job.parameter("prefix").to_owned(), delimiter: None },
+                after: after.map(|key| PastMarker { key, version: None, is_inside: false }),
+                limit: VERSIONS_PER_STEP,
+            };
+            let page = jobs.objects.list_at(Listed::Current, listing, step.at.into()).await?;
+            let (mut versions, mut failures) = (Vec::new(), Vec::new());
+            for listed in page.entries {
+                match step.decide(&listed).await? {
+                    Ok(version) => versions.push(version),
+                    Err(reason) => failures.push(step.leave_out(&listed.entry.key, reason)?),
+                }
             }
-        }
-        let shared =
-            join_all(versions.chunks(ShareVersions::VERSIONS_MAX).map(|some| step.share(some))).await;
-        let commands = shared.len() as u64;
-        for gone in shared {
-            failures.extend(gone?);
-        }
-        let finish = CommandBody::from(FinishFilling { bucket: job.route()?.bucket }).with(Guard::Filler);
-        let last = page.next.is_none().then_some((finish, 0));
-        Ok(Progress { commands, last, end: StepEnd { next: page.next.map(|next| next.key), failures } })
+            let shared =
+                join_all(versions.chunks(ShareVersions::VERSIONS_MAX).map(|some| step.share(some))).await;
+            let commands = shared.len() as u64;
+            for gone in shared {
+                failures.extend(gone?);
+            }
+            let finish = CommandBody::from(FinishFilling { bucket: job.route()?.bucket }).with(Guard::Filler);
+            let last = page.next.is_none().then_some((finish, 0));
+            Ok(Progress { commands, last, end: StepEnd { next: page.next.map(|next| next.key), failures } })
+        })
     }
 }
 

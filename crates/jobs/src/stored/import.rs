@@ -3,7 +3,6 @@
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::import::{self, Goal, ImportSource, StepContext};
 use crate::request::{Steer, bucket_name, required};
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::import::ImportRequest;
 use esker_index::command::{CommandBody, Guard};
@@ -13,6 +12,7 @@ use esker_objects::observer::audited;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::sync::atomic::Ordering;
 
 /// The request, without the source's keys.
@@ -23,89 +23,105 @@ const PARAMETERS_BYTES_MAX: usize = 15 * 1024;
 
 pub(super) struct Import(pub(super) Goal);
 
-#[async_trait]
 impl Kind for Import {
-    async fn prepare(
-        &self,
-        jobs: &StoredJobs,
-        _sender: &Sender<'_>,
-        given: &Query,
-        body: &[u8],
-    ) -> Result<Prepared, S3Error> {
-        let (objects, bucket) = (&*jobs.objects, bucket_name(required(given, "bucket")?)?);
-        let request = import::parse_request(body, self.0)?;
-        if request.skip_read_back {
-            objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Six)?;
-        }
-        // Even a start that fails has made this node call the address.
-        audited(|notes| {
-            notes.resource =
-                notes.resource.take().map(|start| format!("{start} {bucket} from {}", request.source));
-        });
-        let mut stored = request.clone();
-        let secret = import::seal_keys(objects, &mut stored)?;
-        let parameters = [
-            ("bucket", bucket.to_string()),
-            ("source", request.source.clone()),
-            (REQUEST, serde_json::json!(stored).to_string()),
-        ];
-        let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
-        if serde_json::json!(parameters).to_string().len() > PARAMETERS_BYTES_MAX {
-            let message = "The CA certificates are too long to store with a job. Give --source-ca a file with only the source's CA.";
-            return Err(S3Error::message(ErrorCode::InvalidArgument, message));
-        }
-        let route = import::prepare_bucket(objects, &*jobs.sources, &bucket, &request, self.0).await?;
-        Ok(Prepared { route: Some(route), parameters, secret: Some(secret) })
+    fn prepare<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        _sender: &'a Sender<'a>,
+        given: &'a Query,
+        body: &'a [u8],
+    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+        Box::pin(async move {
+            let (objects, bucket) = (&*jobs.objects, bucket_name(required(given, "bucket")?)?);
+            let request = import::parse_request(body, self.0)?;
+            if request.skip_read_back {
+                objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Six)?;
+            }
+            // Even a start that fails has made this node call the address.
+            audited(|notes| {
+                notes.resource =
+                    notes.resource.take().map(|start| format!("{start} {bucket} from {}", request.source));
+            });
+            let mut stored = request.clone();
+            let secret = import::seal_keys(objects, &mut stored)?;
+            let parameters = [
+                ("bucket", bucket.to_string()),
+                ("source", request.source.clone()),
+                (REQUEST, serde_json::json!(stored).to_string()),
+            ];
+            let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
+            if serde_json::json!(parameters).to_string().len() > PARAMETERS_BYTES_MAX {
+                let message = "The CA certificates are too long to store with a job. Give --source-ca a file with only the source's CA.";
+                return Err(S3Error::message(ErrorCode::InvalidArgument, message));
+            }
+            let route = import::prepare_bucket(objects, &*jobs.sources, &bucket, &request, self.0).await?;
+            Ok(Prepared { route: Some(route), parameters, secret: Some(secret) })
+        })
     }
 
     fn parameters_bytes_max(&self) -> usize {
         PARAMETERS_BYTES_MAX
     }
 
-    async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
-        sender.may_operate(Action::Import)
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move { sender.may_operate(Action::Import) })
     }
 
-    async fn may_steer(&self, _sender: &Sender<'_>, _job: &Stored, steer: Steer) -> Result<(), S3Error> {
-        if self.0 == Goal::Finish && steer == Steer::Resume {
-            let message = "The source may have changed during the pause. Repeat `esker import finish`.";
-            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-        }
-        Ok(())
+    fn may_steer<'a>(
+        &'a self,
+        _sender: &'a Sender<'a>,
+        _job: &'a Stored,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            if self.0 == Goal::Finish && steer == Steer::Resume {
+                let message = "The source may have changed during the pause. Repeat `esker import finish`.";
+                return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+            }
+            Ok(())
+        })
     }
 
-    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        creator.may_operate(Action::Import)?;
-        let proposed_before = jobs.proposed.load(Ordering::Relaxed);
-        jobs.become_sole_filler(job).await?;
-        let (objects, bucket) = (&*jobs.objects, &bucket_name(job.parameter("bucket"))?);
-        let request: ImportRequest = serde_json::from_str(job.parameter(REQUEST))
-            .map_err(|_| S3Error::message(ErrorCode::InternalError, "This release can't read the job."))?;
-        let source = source(jobs, job, bucket, &request).await?;
-        let guard = |command: CommandBody, changed: u64| {
-            jobs.proposed.fetch_add(1, Ordering::Relaxed);
-            job.guarded(command.with(Guard::Filler), changed)
-        };
-        let remover = jobs.remover(job)?;
-        let filler = Filler { objects, bucket, route: job.route()?, guard: &guard };
-        let cx = StepContext {
-            goal: self.0,
-            job: &job.record,
-            request: &request,
-            source,
-            filler,
-            remover: &remover,
-        };
-        let (end, last) = Box::pin(import::step(cx)).await?;
-        if last.is_some() {
-            // The bucket is about to open. If the source's address was switched to this cluster during the job, the bucket
-            // has been compared with itself.
-            connect(jobs, job, bucket, &request).await?;
-        }
-        // One command imports many buckets at once, so this node's other jobs are no clients either. Twice their commands
-        // covers those in flight and those that the write path adds for stripes.
-        let commands = 2 * (jobs.proposed.load(Ordering::Relaxed) - proposed_before + 1);
-        Ok(Progress { commands, last: last.map(|command| (command, 0)), end })
+    fn step<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        creator: &'a Sender<'a>,
+        job: &'a Stored,
+    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+        Box::pin(async move {
+            creator.may_operate(Action::Import)?;
+            let proposed_before = jobs.proposed.load(Ordering::Relaxed);
+            jobs.become_sole_filler(job).await?;
+            let (objects, bucket) = (&*jobs.objects, &bucket_name(job.parameter("bucket"))?);
+            let request: ImportRequest = serde_json::from_str(job.parameter(REQUEST)).map_err(|_| {
+                S3Error::message(ErrorCode::InternalError, "This release can't read the job.")
+            })?;
+            let source = source(jobs, job, bucket, &request).await?;
+            let guard = |command: CommandBody, changed: u64| {
+                jobs.proposed.fetch_add(1, Ordering::Relaxed);
+                job.guarded(command.with(Guard::Filler), changed)
+            };
+            let remover = jobs.remover(job)?;
+            let filler = Filler { objects, bucket, route: job.route()?, guard: &guard };
+            let cx = StepContext {
+                goal: self.0,
+                job: &job.record,
+                request: &request,
+                source,
+                filler,
+                remover: &remover,
+            };
+            let (end, last) = Box::pin(import::step(cx)).await?;
+            if last.is_some() {
+                // The bucket is about to open. If the source's address was switched to this cluster during the job, the bucket
+                // has been compared with itself.
+                connect(jobs, job, bucket, &request).await?;
+            }
+            // One command imports many buckets at once, so this node's other jobs are no clients either. Twice their commands
+            // covers those in flight and those that the write path adds for stripes.
+            let commands = 2 * (jobs.proposed.load(Ordering::Relaxed) - proposed_before + 1);
+            Ok(Progress { commands, last: last.map(|command| (command, 0)), end })
+        })
     }
 }
 

@@ -6,7 +6,6 @@
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::mirrors::link_of;
 use crate::request::{bucket_name, flag, required};
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_index::command::{ChangeJob, StepEnd};
 use esker_index::query::{CopyForMirror, CopyPage, ReadChanges};
@@ -22,6 +21,7 @@ use esker_objects::route::{BucketRef, Route};
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{ObjectKey, Sequence, VersionId};
+use futures::future::BoxFuture;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -38,101 +38,111 @@ type Versions = BTreeMap<Place, MirroredVersion>;
 
 pub(super) struct MirrorVerify;
 
-#[async_trait]
 impl Kind for MirrorVerify {
-    async fn prepare(
-        &self,
-        jobs: &StoredJobs,
-        _sender: &Sender<'_>,
-        given: &Query,
-        _body: &[u8],
-    ) -> Result<Prepared, S3Error> {
-        let bucket = bucket_name(required(given, "bucket")?)?;
-        let route = jobs.objects.fresh_route(&bucket).await?;
-        let status = jobs.mirrors.status(route).await?;
-        let link = link_of(&status)?;
-        if link.stage != MirrorStage::Open {
-            return Err(mirror_filling());
-        }
-        if let Some(why) = link.error.as_deref().or(link.is_paused.then_some("It is paused.")) {
-            let message = format!("Only a mirror that follows its source can be compared with it. {why}");
-            return Err(S3Error::message(ErrorCode::InvalidBucketState, message));
-        }
-        let parameters = [("bucket", bucket.to_string()), ("data", flag(given, "data")?.to_string())];
-        let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
-        Ok(Prepared::new(Some(route), parameters))
+    fn prepare<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        _sender: &'a Sender<'a>,
+        given: &'a Query,
+        _body: &'a [u8],
+    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+        Box::pin(async move {
+            let bucket = bucket_name(required(given, "bucket")?)?;
+            let route = jobs.objects.fresh_route(&bucket).await?;
+            let status = jobs.mirrors.status(route).await?;
+            let link = link_of(&status)?;
+            if link.stage != MirrorStage::Open {
+                return Err(mirror_filling());
+            }
+            if let Some(why) = link.error.as_deref().or(link.is_paused.then_some("It is paused.")) {
+                let message = format!("Only a mirror that follows its source can be compared with it. {why}");
+                return Err(S3Error::message(ErrorCode::InvalidBucketState, message));
+            }
+            let parameters = [("bucket", bucket.to_string()), ("data", flag(given, "data")?.to_string())];
+            let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
+            Ok(Prepared::new(Some(route), parameters))
+        })
     }
 
-    async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
-        sender.may_operate(Action::ManageMirrors)
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move { sender.may_operate(Action::ManageMirrors) })
     }
 
-    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        creator.may_operate(Action::ManageMirrors)?;
-        let (objects, route, name) = (&*jobs.objects, job.route()?, bucket_name(job.parameter("bucket"))?);
-        // The mirror's own feed tells what it has changed beyond the source's page.
-        objects.lease_feed(&BucketRef::bound(&name, route)).await?;
-        let remote = jobs.mirrors.remote(&link_of(&jobs.mirrors.status(route).await?)?.source).await?;
-        let cursor = CopyCursor::Versions(parse_cursor(&job.record.cursor));
-        let page: CopyPage = remote.ask(Question::Present(cursor.clone())).await?;
-        let (at, mut last, theirs) = (page.end, page_end(&page), versions(page.items).collect::<Versions>());
-        let deadline = Instant::now() + CATCH_UP.0;
-        while jobs.mirrors.status(route).await?.sequence < at.sequence {
-            if Instant::now() >= deadline {
-                return Err(S3Error::message(
-                    ErrorCode::ServiceUnavailable,
-                    "The mirror is behind its source.",
-                ));
+    fn step<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        creator: &'a Sender<'a>,
+        job: &'a Stored,
+    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+        Box::pin(async move {
+            creator.may_operate(Action::ManageMirrors)?;
+            let (objects, route, name) =
+                (&*jobs.objects, job.route()?, bucket_name(job.parameter("bucket"))?);
+            // The mirror's own feed tells what it has changed beyond the source's page.
+            objects.lease_feed(&BucketRef::bound(&name, route)).await?;
+            let remote = jobs.mirrors.remote(&link_of(&jobs.mirrors.status(route).await?)?.source).await?;
+            let cursor = CopyCursor::Versions(parse_cursor(&job.record.cursor));
+            let page: CopyPage = remote.ask(Question::Present(cursor.clone())).await?;
+            let (at, mut last, theirs) =
+                (page.end, page_end(&page), versions(page.items).collect::<Versions>());
+            let deadline = Instant::now() + CATCH_UP.0;
+            while jobs.mirrors.status(route).await?.sequence < at.sequence {
+                if Instant::now() >= deadline {
+                    return Err(S3Error::message(
+                        ErrorCode::ServiceUnavailable,
+                        "The mirror is behind its source.",
+                    ));
+                }
+                sleep(CATCH_UP.1).await;
             }
-            sleep(CATCH_UP.1).await;
-        }
-        let page = objects
-            .metadata
-            .ask(route.group, CopyForMirror { bucket: route.bucket, at: None, cursor })
-            .await?;
-        let page = page.ok_or(ErrorCode::NoSuchBucket)?.map_err(|error| refused(error.into()))?;
-        last = last.into_iter().chain(page_end(&page)).min();
-        let (changed, ours) =
-            (Changed::after(objects, route, at).await?, versions(page.items).collect::<Versions>());
+            let page = objects
+                .metadata
+                .ask(route.group, CopyForMirror { bucket: route.bucket, at: None, cursor })
+                .await?;
+            let page = page.ok_or(ErrorCode::NoSuchBucket)?.map_err(|error| refused(error.into()))?;
+            last = last.into_iter().chain(page_end(&page)).min();
+            let (changed, ours) =
+                (Changed::after(objects, route, at).await?, versions(page.items).collect::<Versions>());
 
-        let (mut compared, mut bytes, mut failures) = (0, 0, Vec::new());
-        let places: BTreeSet<&Place> = theirs.keys().chain(ours.keys()).collect();
-        for place in places
-            .into_iter()
-            .filter(|place| last.as_ref().is_none_or(|last| *place <= last))
-            .collect::<Vec<_>>()
-        {
-            let (key, Reverse(sequence)) = place;
-            let (source, own) = (theirs.get(place), ours.get(place));
-            let Some(id) = source.or(own).map(|version| &version.record.id) else { continue };
-            if *sequence > at.sequence || changed.includes(place, id) {
-                continue;
+            let (mut compared, mut bytes, mut failures) = (0, 0, Vec::new());
+            let places: BTreeSet<&Place> = theirs.keys().chain(ours.keys()).collect();
+            for place in places
+                .into_iter()
+                .filter(|place| last.as_ref().is_none_or(|last| *place <= last))
+                .collect::<Vec<_>>()
+            {
+                let (key, Reverse(sequence)) = place;
+                let (source, own) = (theirs.get(place), ours.get(place));
+                let Some(id) = source.or(own).map(|version| &version.record.id) else { continue };
+                if *sequence > at.sequence || changed.includes(place, id) {
+                    continue;
+                }
+                let mut found = difference(source, own);
+                if let Some(own) = own.filter(|_| found.is_none() && job.parameter("data") == "true") {
+                    bytes += own.record.object().map_or(0, |object| object.size);
+                    found = match objects.has_right_bytes(route.bucket, (key, *sequence), own).await {
+                        Ok(is_right) => (!is_right).then_some("its bytes don't match its checksum"),
+                        Err(error) if error.code == ErrorCode::ServiceUnavailable => return Err(error),
+                        Err(_) if Changed::after(objects, route, at).await?.includes(place, id) => None,
+                        Err(_) => Some("its bytes can't be read"),
+                    };
+                }
+                compared += 1;
+                if let Some(reason) = found {
+                    let version = format!("{key} (version {id})");
+                    // The job's row has room for only the first few.
+                    tracing::warn!(bucket = %name, ?version, reason, "a mirror differs from its source");
+                    failures.push((version, reason.to_owned()));
+                }
+                if bytes >= BYTES_PER_STEP {
+                    last = Some(place.clone());
+                    break;
+                }
             }
-            let mut found = difference(source, own);
-            if let Some(own) = own.filter(|_| found.is_none() && job.parameter("data") == "true") {
-                bytes += own.record.object().map_or(0, |object| object.size);
-                found = match objects.has_right_bytes(route.bucket, (key, *sequence), own).await {
-                    Ok(is_right) => (!is_right).then_some("its bytes don't match its checksum"),
-                    Err(error) if error.code == ErrorCode::ServiceUnavailable => return Err(error),
-                    Err(_) if Changed::after(objects, route, at).await?.includes(place, id) => None,
-                    Err(_) => Some("its bytes can't be read"),
-                };
-            }
-            compared += 1;
-            if let Some(reason) = found {
-                let version = format!("{key} (version {id})");
-                // The job's row has room for only the first few.
-                tracing::warn!(bucket = %name, ?version, reason, "a mirror differs from its source");
-                failures.push((version, reason.to_owned()));
-            }
-            if bytes >= BYTES_PER_STEP {
-                last = Some(place.clone());
-                break;
-            }
-        }
-        jobs.commit(job.group, ChangeJob::Step(job.step(compared, None)).into()).await?;
-        let next = last.map(|(key, Reverse(sequence))| format!("{}/{key}", sequence.0));
-        Ok(Progress { commands: 1, last: None, end: StepEnd { next, failures } })
+            jobs.commit(job.group, ChangeJob::Step(job.step(compared, None)).into()).await?;
+            let next = last.map(|(key, Reverse(sequence))| format!("{}/{key}", sequence.0));
+            Ok(Progress { commands: 1, last: None, end: StepEnd { next, failures } })
+        })
     }
 }
 

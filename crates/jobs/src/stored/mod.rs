@@ -16,7 +16,6 @@ use crate::job::{Found, SharedKind, Step, StepError, shorten};
 use crate::mirrors::Mirrors;
 use crate::remover::Remover;
 use crate::request::{Steer, bucket_name};
-use async_trait::async_trait;
 use bytes::Bytes;
 use esker_client::api::import::{COPY, FINISH, VERIFY};
 use esker_client::api::mirrors;
@@ -34,6 +33,7 @@ use esker_objects::walk::Position;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -67,19 +67,25 @@ const PAUSE_REASON_BYTES_MAX: usize = 1024;
 pub(crate) type Parameters = BTreeMap<String, String>;
 
 /// A kind of stored job.
-#[async_trait]
 pub(crate) trait Kind: Sync {
     /// Checks a request to start a job, and authorizes what its row in the API's table leaves to the handler.
-    async fn prepare(
-        &self,
-        jobs: &StoredJobs,
-        sender: &Sender<'_>,
-        given: &Query,
-        body: &[u8],
-    ) -> Result<Prepared, S3Error>;
+    fn prepare<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        sender: &'a Sender<'a>,
+        given: &'a Query,
+        body: &'a [u8],
+    ) -> BoxFuture<'a, Result<Prepared, S3Error>>;
 
     /// Takes back what [`Kind::prepare`] has set up, after the job was refused.
-    async fn abandon(&self, _jobs: &StoredJobs, _given: &Query, _route: Option<Route>) {}
+    fn abandon<'a>(
+        &'a self,
+        _jobs: &'a StoredJobs,
+        _given: &'a Query,
+        _route: Option<Route>,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {})
+    }
 
     /// How long its parameters may be, as JSON.
     fn parameters_bytes_max(&self) -> usize {
@@ -87,15 +93,25 @@ pub(crate) trait Kind: Sync {
     }
 
     /// Refuses a sender who may not see the job.
-    async fn may_see(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error>;
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>>;
 
     /// Refuses a sender who may see the job, but not do this to it. Resuming needs what starting needs.
-    async fn may_steer(&self, _sender: &Sender<'_>, _job: &Stored, _steer: Steer) -> Result<(), S3Error> {
-        Ok(())
+    fn may_steer<'a>(
+        &'a self,
+        _sender: &'a Sender<'a>,
+        _job: &'a Stored,
+        _steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move { Ok(()) })
     }
 
     /// Takes the step at the job's cursor, with the permissions that its creator has now.
-    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error>;
+    fn step<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        creator: &'a Sender<'a>,
+        job: &'a Stored,
+    ) -> BoxFuture<'a, Result<Progress, S3Error>>;
 }
 
 /// What a new job's row gets from its kind.
@@ -263,7 +279,6 @@ impl StoredJobs {
     }
 }
 
-#[async_trait]
 impl SharedKind for StoredJobs {
     type Id = (GroupId, JobId);
     type Job = Stored;
@@ -280,73 +295,80 @@ impl SharedKind for StoredJobs {
         Some(&self.objects.metadata)
     }
 
-    async fn find(&self, group: GroupId) -> Vec<Found<Self::Id>> {
-        if self.objects.metadata.level(group) < FormatLevel::Five {
-            return Vec::new();
-        }
-        let mut jobs =
-            self.objects.metadata.ask(group, ListJobs { with_ended: false }).await.unwrap_or_default();
-        jobs.sort_by_key(|job| job.created);
-        // A kind of a later release is left to the nodes that know it.
-        jobs.iter()
-            .filter(|job| job.state == JobState::Running)
-            .filter_map(|job| {
-                let (kind, _) = kind_named(&job.spec.kind)?;
-                Some(Found {
-                    id: (group, job.id),
-                    kind,
-                    name: name(job),
-                    group,
-                    heartbeat: heartbeat(job),
-                    is_vacant: false,
+    fn find(&self, group: GroupId) -> BoxFuture<'_, Vec<Found<Self::Id>>> {
+        Box::pin(async move {
+            if self.objects.metadata.level(group) < FormatLevel::Five {
+                return Vec::new();
+            }
+            let mut jobs =
+                self.objects.metadata.ask(group, ListJobs { with_ended: false }).await.unwrap_or_default();
+            jobs.sort_by_key(|job| job.created);
+            // A kind of a later release is left to the nodes that know it.
+            jobs.iter()
+                .filter(|job| job.state == JobState::Running)
+                .filter_map(|job| {
+                    let (kind, _) = kind_named(&job.spec.kind)?;
+                    Some(Found {
+                        id: (group, job.id),
+                        kind,
+                        name: name(job),
+                        group,
+                        heartbeat: heartbeat(job),
+                        is_vacant: false,
+                    })
                 })
-            })
-            .collect()
+                .collect()
+        })
     }
 
     /// Commits an empty step, which shuts out every other node before a long step could be done twice.
-    async fn claim(&self, found: &Found<Self::Id>) -> Result<Stored, StepError> {
-        let (group, id) = found.id;
-        let record = self.objects.metadata.ask(group, GetJob { job: id }).await?;
-        let record = record.filter(|job| heartbeat(job) == found.heartbeat).ok_or(StepError::Superseded)?;
-        let end = StepEnd { next: Some(record.cursor.clone()), failures: Vec::new() };
-        let mut job = match Stored::decode(group, record.clone()) {
-            Ok(job) => job,
-            Err(error) => {
-                self.pause_row(group, &record, &error.message).await?;
-                tracing::warn!(job = found.name, "a job can't be read, and was paused");
-                return Err(StepError::Superseded);
-            }
-        };
-        self.end_step(&mut job, None, end).await?;
-        // A key or a policy may have been changed through another gateway a moment ago.
-        self.objects.identities.has_changed_since(self.objects.identities.latest().version()).await;
-        Ok(job)
-    }
-
-    async fn step(&self, job: &mut Stored) -> Result<Step, StepError> {
-        let Progress { commands, last, end } = {
-            let delegate = job.creator.delegate(&self.objects).await.map_err(|mut error| {
-                if error.code == ErrorCode::AccessDenied {
-                    error.message.to_mut().push_str(" Cancel the job and start it again.");
+    fn claim<'a>(&'a self, found: &'a Found<Self::Id>) -> BoxFuture<'a, Result<Stored, StepError>> {
+        Box::pin(async move {
+            let (group, id) = found.id;
+            let record = self.objects.metadata.ask(group, GetJob { job: id }).await?;
+            let record =
+                record.filter(|job| heartbeat(job) == found.heartbeat).ok_or(StepError::Superseded)?;
+            let end = StepEnd { next: Some(record.cursor.clone()), failures: Vec::new() };
+            let mut job = match Stored::decode(group, record.clone()) {
+                Ok(job) => job,
+                Err(error) => {
+                    self.pause_row(group, &record, &error.message).await?;
+                    tracing::warn!(job = found.name, "a job can't be read, and was paused");
+                    return Err(StepError::Superseded);
                 }
-                error
-            })?;
-            job.kind.step(self, &delegate.sender(), job).await?
-        };
-        let is_last = end.next.is_none();
-        self.end_step(job, last, end).await?;
-        if is_last {
-            tracing::info!(job = name(&job.record), "a job is done");
-        }
-        Ok(if is_last { Step::Finished } else { Step::More { commands: commands + 1 } })
+            };
+            self.end_step(&mut job, None, end).await?;
+            // A key or a policy may have been changed through another gateway a moment ago.
+            self.objects.identities.has_changed_since(self.objects.identities.latest().version()).await;
+            Ok(job)
+        })
     }
 
-    async fn renew(&self, found: &Found<Self::Id>) -> Result<(), StepError> {
-        Ok(self.commit(found.group, ChangeJob::Renew(found.id.1).into()).await?)
+    fn step<'a>(&'a self, job: &'a mut Stored) -> BoxFuture<'a, Result<Step, StepError>> {
+        Box::pin(async move {
+            let Progress { commands, last, end } = {
+                let delegate = job.creator.delegate(&self.objects).await.map_err(|mut error| {
+                    if error.code == ErrorCode::AccessDenied {
+                        error.message.to_mut().push_str(" Cancel the job and start it again.");
+                    }
+                    error
+                })?;
+                job.kind.step(self, &delegate.sender(), job).await?
+            };
+            let is_last = end.next.is_none();
+            self.end_step(job, last, end).await?;
+            if is_last {
+                tracing::info!(job = name(&job.record), "a job is done");
+            }
+            Ok(if is_last { Step::Finished } else { Step::More { commands: commands + 1 } })
+        })
     }
 
-    async fn pause(&self, job: &Stored, reason: &str) -> Result<(), StepError> {
-        Ok(self.pause_row(job.group, &job.record, reason).await?)
+    fn renew<'a>(&'a self, found: &'a Found<Self::Id>) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move { Ok(self.commit(found.group, ChangeJob::Renew(found.id.1).into()).await?) })
+    }
+
+    fn pause<'a>(&'a self, job: &'a Stored, reason: &'a str) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move { Ok(self.pause_row(job.group, &job.record, reason).await?) })
     }
 }

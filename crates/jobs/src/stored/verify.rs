@@ -3,7 +3,6 @@
 
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::request::bucket_name;
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::cluster::erasure::REPAIRED;
 use esker_index::command::{ChangeJob, StepEnd};
@@ -14,6 +13,7 @@ use esker_objects::walk::{List, Position, Walk};
 use esker_rpc::StripeCondition;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
+use futures::future::BoxFuture;
 
 const VERSIONS_PER_STEP: usize = 100;
 /// A step that fails is repeated and forgets what it has repaired, so it ends with the version that reaches this size.
@@ -29,45 +29,53 @@ struct Page {
     next: Option<Position>,
 }
 
-#[async_trait]
 impl Kind for Verify {
-    async fn prepare(
-        &self,
-        jobs: &StoredJobs,
-        _sender: &Sender<'_>,
-        given: &Query,
-        _body: &[u8],
-    ) -> Result<Prepared, S3Error> {
-        let objects = &*jobs.objects;
-        let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
-            return Ok(Prepared::new(None, Parameters::new()));
-        };
-        Ok(Prepared::new(
-            Some(objects.fresh_route(&bucket).await?),
-            [("bucket".to_owned(), bucket.to_string())].into(),
-        ))
+    fn prepare<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        _sender: &'a Sender<'a>,
+        given: &'a Query,
+        _body: &'a [u8],
+    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+        Box::pin(async move {
+            let objects = &*jobs.objects;
+            let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
+                return Ok(Prepared::new(None, Parameters::new()));
+            };
+            Ok(Prepared::new(
+                Some(objects.fresh_route(&bucket).await?),
+                [("bucket".to_owned(), bucket.to_string())].into(),
+            ))
+        })
     }
 
     // It names keys of all accounts, which the rights to see the status and change settings don't cover.
-    async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
-        sender.may_operate(Action::VerifyData)
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move { sender.may_operate(Action::VerifyData) })
     }
 
-    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        creator.may_operate(Action::VerifyData)?;
-        let objects = &*jobs.objects;
-        let Page { stripes, failures, next } = match job.parameter("bucket") {
-            "" => page_of_all(objects, job.position()?).await?,
-            bucket => {
-                let at = job.position()?.unwrap_or_else(|| Position::start(bucket, List::Versions));
-                page(objects, job.route()?, &at).await?
+    fn step<'a>(
+        &'a self,
+        jobs: &'a StoredJobs,
+        creator: &'a Sender<'a>,
+        job: &'a Stored,
+    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+        Box::pin(async move {
+            creator.may_operate(Action::VerifyData)?;
+            let objects = &*jobs.objects;
+            let Page { stripes, failures, next } = match job.parameter("bucket") {
+                "" => page_of_all(objects, job.position()?).await?,
+                bucket => {
+                    let at = job.position()?.unwrap_or_else(|| Position::start(bucket, List::Versions));
+                    page(objects, job.route()?, &at).await?
+                }
+            };
+            if stripes > 0 {
+                jobs.commit(job.group, ChangeJob::Step(job.step(stripes, None)).into()).await?;
             }
-        };
-        if stripes > 0 {
-            jobs.commit(job.group, ChangeJob::Step(job.step(stripes, None)).into()).await?;
-        }
-        let end = StepEnd { next: next.as_ref().map(Position::to_text), failures };
-        Ok(Progress { commands: u64::from(stripes > 0), last: None, end })
+            let end = StepEnd { next: next.as_ref().map(Position::to_text), failures };
+            Ok(Progress { commands: u64::from(stripes > 0), last: None, end })
+        })
     }
 }
 

@@ -13,10 +13,10 @@ mod walk;
 use crate::job::{LeaderJob, Pause};
 use crate::settings::{JobSettings, WalkTiming};
 use crate::telemetry;
-use async_trait::async_trait;
 use esker_cluster::stripe::{Census, WalkReport};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle};
 use esker_types::GroupId;
+use futures::future::BoxFuture;
 use schedule::NEVER;
 use situation::Situation;
 use std::sync::Arc;
@@ -71,7 +71,6 @@ impl Stripes {
     }
 }
 
-#[async_trait]
 impl LeaderJob for Stripes {
     fn name(&self) -> &'static str {
         "stripes"
@@ -86,25 +85,27 @@ impl LeaderJob for Stripes {
         Pause::TopologyChange { at_most: self.interval * factor }
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        let erasure = view.erasure();
-        if !erasure.ever_on && erasure.settings.run_at == NEVER {
-            return Ok(());
-        }
-        let situation = self.situation(self.views.placed().await?).await?;
-        let (old, now) = (WalkReport::of(&situation.status), self.census.proposer.now());
-        telemetry::show_walk(&old);
-        // Until every node was pinged, one that is up can't be told from one that is down.
-        let is_informed =
-            situation.view.storage_nodes().iter().all(|node| situation.liveness.contains_key(node));
-        self.is_idle = Some(situation.status.codes.is_empty() && is_informed);
-        if !is_informed || !schedule::is_due(&old, &situation, now) {
-            return Ok(());
-        }
-        let report = schedule::begin(&old, &situation, now);
-        let is_retry = old.retry_at != NEVER && old.causes_digest == report.causes_digest;
-        self.retries = if is_retry { self.retries.saturating_add(1) } else { 0 };
-        Walk::new(self, &situation, report).run().await
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            let erasure = view.erasure();
+            if !erasure.ever_on && erasure.settings.run_at == NEVER {
+                return Ok(());
+            }
+            let situation = self.situation(self.views.placed().await?).await?;
+            let (old, now) = (WalkReport::of(&situation.status), self.census.proposer.now());
+            telemetry::show_walk(&old);
+            // Until every node was pinged, one that is up can't be told from one that is down.
+            let is_informed =
+                situation.view.storage_nodes().iter().all(|node| situation.liveness.contains_key(node));
+            self.is_idle = Some(situation.status.codes.is_empty() && is_informed);
+            if !is_informed || !schedule::is_due(&old, &situation, now) {
+                return Ok(());
+            }
+            let report = schedule::begin(&old, &situation, now);
+            let is_retry = old.retry_at != NEVER && old.causes_digest == report.causes_digest;
+            self.retries = if is_retry { self.retries.saturating_add(1) } else { 0 };
+            Walk::new(self, &situation, report).run().await
+        })
     }
 
     fn stand_by(&mut self) {

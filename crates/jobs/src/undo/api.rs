@@ -4,7 +4,6 @@ use super::KIND;
 use crate::request::{
     Family, Filter, Steer, actions, authorize, authorize_prefix, no_such_job, split_id, visible,
 };
-use async_trait::async_trait;
 use esker_client::api::jobs::{Job, JobFailure, JobPage, JobStatus};
 use esker_index::query::{ListDirectory, ListUndoJobs};
 use esker_index::records::{DirectoryState, UndoJob, UndoState};
@@ -16,6 +15,7 @@ use esker_s3::request::Operation;
 use esker_s3::request::operation::ListBuckets;
 use esker_s3::times::format_iso8601;
 use esker_types::{BucketName, FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use std::sync::Arc;
 
@@ -26,44 +26,62 @@ const DIRECTORY_PAGE: usize = 1_000;
 #[derive(Clone)]
 pub(crate) struct UndoFamily(pub(crate) Arc<Objects>);
 
-#[async_trait]
 impl Family for UndoFamily {
-    async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<JobPage, S3Error> {
-        let objects = &*self.0;
-        let buckets = match &filter.bucket {
-            Some(name) => vec![(name.clone(), objects.fresh_route(name).await?)],
-            None => own_buckets(objects, sender, filter.after.as_deref()).await?,
-        };
-        let next = buckets.get(BUCKETS_PER_PAGE - 1).map(|(name, _)| name.to_string());
-        let of_bucket = |(name, route): (BucketName, Route)| async move {
-            let mut shown = Vec::new();
-            for job in read(objects, route, None).await? {
-                if (filter.with_ended || !job.state.has_ended())
-                    && visible(admit(sender, &name, route, &job).await)?.is_some()
-                {
-                    shown.push(describe(&name, &job)?);
+    fn list<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        filter: &'a Filter,
+    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+        Box::pin(async move {
+            let objects = &*self.0;
+            let buckets = match &filter.bucket {
+                Some(name) => vec![(name.clone(), objects.fresh_route(name).await?)],
+                None => own_buckets(objects, sender, filter.after.as_deref()).await?,
+            };
+            let next = buckets.get(BUCKETS_PER_PAGE - 1).map(|(name, _)| name.to_string());
+            let of_bucket = |(name, route): (BucketName, Route)| async move {
+                let mut shown = Vec::new();
+                for job in read(objects, route, None).await? {
+                    if (filter.with_ended || !job.state.has_ended())
+                        && visible(admit(sender, &name, route, &job).await)?.is_some()
+                    {
+                        shown.push(describe(&name, &job)?);
+                    }
                 }
-            }
-            Ok::<_, S3Error>(shown)
-        };
-        Ok(JobPage { jobs: try_join_all(buckets.into_iter().map(of_bucket)).await?.concat(), next })
+                Ok::<_, S3Error>(shown)
+            };
+            Ok(JobPage { jobs: try_join_all(buckets.into_iter().map(of_bucket)).await?.concat(), next })
+        })
     }
 
-    async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
-        let (objects, name) = (&*self.0, split_id(id).1);
-        let found = find(objects, sender, name).await?;
-        found.map(|(allowed, _, job)| describe(&allowed.bucket()?.name, &job)).transpose()
+    fn show<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Job>, S3Error>> {
+        Box::pin(async move {
+            let (objects, name) = (&*self.0, split_id(id).1);
+            let found = find(objects, sender, name).await?;
+            found.map(|(allowed, _, job)| describe(&allowed.bucket()?.name, &job)).transpose()
+        })
     }
 
-    async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
-        let (objects, name) = (&*self.0, split_id(id).1);
-        let (allowed, route, job) = find(objects, sender, name).await?.ok_or_else(no_such_job)?;
-        let state = match steer {
-            Steer::Pause => UndoState::Paused(None),
-            Steer::Resume => UndoState::Running,
-            Steer::Cancel => UndoState::Cancelled,
-        };
-        objects.set_undo_state(&allowed, route, &job, state).await
+    fn steer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        id: &'a str,
+        steer: Steer,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(async move {
+            let (objects, name) = (&*self.0, split_id(id).1);
+            let (allowed, route, job) = find(objects, sender, name).await?.ok_or_else(no_such_job)?;
+            let state = match steer {
+                Steer::Pause => UndoState::Paused(None),
+                Steer::Resume => UndoState::Running,
+                Steer::Cancel => UndoState::Cancelled,
+            };
+            objects.set_undo_state(&allowed, route, &job, state).await
+        })
     }
 }
 

@@ -6,7 +6,6 @@
 pub(crate) mod api;
 
 use crate::job::{Found, SharedKind, Step, StepError};
-use async_trait::async_trait;
 use esker_index::command::{SetUndoState, UndoBatch, UndoKeys};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetNextBatch, ListRunningUndos, NextBatch};
@@ -19,6 +18,7 @@ use esker_objects::undo::{UndoId, undo_error};
 use esker_s3::request::operation::UndoBucket;
 use esker_s3::request::{Operation, Request};
 use esker_types::{FormatLevel, GroupId};
+use futures::future::BoxFuture;
 use http::HeaderMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,6 @@ pub(crate) struct Work {
     revision: u64,
 }
 
-#[async_trait]
 impl SharedKind for Undo {
     type Id = UndoId;
     type Job = Work;
@@ -53,45 +52,54 @@ impl SharedKind for Undo {
         Some(&self.0.metadata)
     }
 
-    async fn find(&self, group: GroupId) -> Vec<Found<UndoId>> {
-        if self.0.metadata.level(group) < FormatLevel::Four {
-            return Vec::new();
-        }
-        let jobs = self.0.metadata.ask(group, ListRunningUndos).await.unwrap_or_default();
-        jobs.into_iter()
-            .map(|job| Found {
-                is_vacant: false,
-                kind: KIND,
-                name: format!("{KIND}:{}:{}", job.name, job.job),
-                group,
-                heartbeat: job.revision,
-                id: UndoId { bucket: job.bucket, job: job.job, name: job.name },
-            })
-            .collect()
+    fn find(&self, group: GroupId) -> BoxFuture<'_, Vec<Found<UndoId>>> {
+        Box::pin(async move {
+            if self.0.metadata.level(group) < FormatLevel::Four {
+                return Vec::new();
+            }
+            let jobs = self.0.metadata.ask(group, ListRunningUndos).await.unwrap_or_default();
+            jobs.into_iter()
+                .map(|job| Found {
+                    is_vacant: false,
+                    kind: KIND,
+                    name: format!("{KIND}:{}:{}", job.name, job.job),
+                    group,
+                    heartbeat: job.revision,
+                    id: UndoId { bucket: job.bucket, job: job.job, name: job.name },
+                })
+                .collect()
+        })
     }
 
-    async fn claim(&self, found: &Found<UndoId>) -> Result<Work, StepError> {
-        Ok(Work { id: found.id.clone(), group: found.group, revision: found.heartbeat })
+    fn claim<'a>(&'a self, found: &'a Found<UndoId>) -> BoxFuture<'a, Result<Work, StepError>> {
+        Box::pin(
+            async move { Ok(Work { id: found.id.clone(), group: found.group, revision: found.heartbeat }) },
+        )
     }
 
-    async fn step(&self, work: &mut Work) -> Result<Step, StepError> {
-        let query = GetNextBatch { bucket: work.id.bucket, job: work.id.job };
-        let batch = self.0.metadata.ask(work.group, query).await?.flatten().ok_or(StepError::Superseded)?;
-        work.revision = batch.job.revision;
-        let batch = self.decide(&work.id, *batch).await?;
-        let is_last = batch.next.is_none();
-        self.0.metadata.propose(work.group, batch.into(), None).await.map_err(step_error)?;
-        if is_last {
-            tracing::info!(bucket = %work.id.name, job = work.id.job, "an undo job is done");
-        }
-        Ok(if is_last { Step::Finished } else { Step::More { commands: 1 } })
+    fn step<'a>(&'a self, work: &'a mut Work) -> BoxFuture<'a, Result<Step, StepError>> {
+        Box::pin(async move {
+            let query = GetNextBatch { bucket: work.id.bucket, job: work.id.job };
+            let batch =
+                self.0.metadata.ask(work.group, query).await?.flatten().ok_or(StepError::Superseded)?;
+            work.revision = batch.job.revision;
+            let batch = self.decide(&work.id, *batch).await?;
+            let is_last = batch.next.is_none();
+            self.0.metadata.propose(work.group, batch.into(), None).await.map_err(step_error)?;
+            if is_last {
+                tracing::info!(bucket = %work.id.name, job = work.id.job, "an undo job is done");
+            }
+            Ok(if is_last { Step::Finished } else { Step::More { commands: 1 } })
+        })
     }
 
-    async fn pause(&self, work: &Work, reason: &str) -> Result<(), StepError> {
-        let (UndoId { bucket, job, .. }, revision) = (work.id.clone(), Some(work.revision));
-        let state = UndoState::Paused(Some(reason.to_owned()));
-        let pause = SetUndoState { bucket, job, revision, state, creator: None };
-        self.0.metadata.propose(work.group, pause.into(), None).await.map(drop).map_err(step_error)
+    fn pause<'a>(&'a self, work: &'a Work, reason: &'a str) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move {
+            let (UndoId { bucket, job, .. }, revision) = (work.id.clone(), Some(work.revision));
+            let state = UndoState::Paused(Some(reason.to_owned()));
+            let pause = SetUndoState { bucket, job, revision, state, creator: None };
+            self.0.metadata.propose(work.group, pause.into(), None).await.map(drop).map_err(step_error)
+        })
     }
 }
 

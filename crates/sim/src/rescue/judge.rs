@@ -6,11 +6,11 @@ use crate::oracle::Oracle;
 use crate::scenarios::expiry;
 use crate::scenarios::job_client::JobClient;
 use crate::world::gateway::{Gateway, job_components, reach};
-use async_trait::async_trait;
 use esker_client::Client;
 use esker_client::api::import::ImportRequest;
 use esker_client::source::SourceError;
 use esker_jobs::{ImportSource, Jobs, Sink, SinkError, Sinks, Sources, Target, UserJobComponents};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -63,10 +63,15 @@ impl Sinks for Outside {
     }
 }
 
-#[async_trait]
 impl Sources for Outside {
-    async fn open(&self, _: &ImportRequest, bucket: &str) -> Result<ImportSource, SourceError> {
-        self.called(&format!("the source of {bucket}"));
-        std::future::pending().await
+    fn open<'a>(
+        &'a self,
+        _: &'a ImportRequest,
+        bucket: &'a str,
+    ) -> BoxFuture<'a, Result<ImportSource, SourceError>> {
+        Box::pin(async move {
+            self.called(&format!("the source of {bucket}"));
+            std::future::pending().await
+        })
     }
 }

@@ -8,7 +8,6 @@ use crate::deliveries::destination::IN_FLIGHT_MAX;
 use crate::job::shorten;
 use crate::request::authorize;
 use crate::telemetry::REPLICATION_FAILED_TOTAL;
-use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::targets::STORE;
 use esker_client::{Client, Method};
@@ -28,6 +27,7 @@ use esker_s3::times::{format_iso8601, parse_http_date};
 use esker_s3::xml::write;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{LegalHold, ObjectKey, Retention, Sequence, VersionId};
+use futures::future::BoxFuture;
 use http::header::{CONTENT_LENGTH, ETAG, LAST_MODIFIED};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
@@ -102,7 +102,6 @@ impl Notes {
     }
 }
 
-#[async_trait]
 impl Recipient<Task> for Copier {
     fn kind(&self) -> &'static str {
         STORE
@@ -112,30 +111,32 @@ impl Recipient<Task> for Copier {
         (1, IN_FLIGHT_MAX)
     }
 
-    async fn send(&self, tasks: &[Task]) -> Result<(), String> {
-        for task in tasks {
-            let mut sequence = task.sequence;
-            match self.run(task, &mut sequence).await {
-                Ok(()) => {}
-                Err(Fault::Halt(error)) => return Err(error),
-                Err(Fault::Retry(error)) => {
-                    self.job
-                        .notes
-                        .stuck
-                        .lock()
-                        .unwrap_or_else(PoisonError::into_inner)
-                        .insert(task.key.clone(), sequence);
-                    return Err(format!("{}: {error}", task.key));
-                }
-                Err(Fault::Leave(reason)) => {
-                    let key = task.key.as_str().to_owned();
-                    tracing::warn!(job = %self.job.id, ?key, ?reason, "an object could not be replicated");
-                    self.job.notes.fail(Failure { sequence, key, reason })?;
-                    metrics::counter!(REPLICATION_FAILED_TOTAL).increment(1);
+    fn send<'a>(&'a self, tasks: &'a [Task]) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            for task in tasks {
+                let mut sequence = task.sequence;
+                match self.run(task, &mut sequence).await {
+                    Ok(()) => {}
+                    Err(Fault::Halt(error)) => return Err(error),
+                    Err(Fault::Retry(error)) => {
+                        self.job
+                            .notes
+                            .stuck
+                            .lock()
+                            .unwrap_or_else(PoisonError::into_inner)
+                            .insert(task.key.clone(), sequence);
+                        return Err(format!("{}: {error}", task.key));
+                    }
+                    Err(Fault::Leave(reason)) => {
+                        let key = task.key.as_str().to_owned();
+                        tracing::warn!(job = %self.job.id, ?key, ?reason, "an object could not be replicated");
+                        self.job.notes.fail(Failure { sequence, key, reason })?;
+                        metrics::counter!(REPLICATION_FAILED_TOTAL).increment(1);
+                    }
                 }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 

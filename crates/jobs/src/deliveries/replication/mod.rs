@@ -13,7 +13,6 @@ use super::courier::{Courier, Steps};
 use super::window::Item;
 use super::{Deliveries, DeliveryId};
 use crate::job::StepError;
-use async_trait::async_trait;
 use copy::{Copier, Notes};
 use esker_index::command::{CopyReport, DeliveryChange, DeliveryReport, ScanStep};
 use esker_index::query::{DeliveryPage, GetBucketSetting, GetRestored};
@@ -29,6 +28,7 @@ use esker_objects::route::Route;
 use esker_objects::walk::{self, List, Walk};
 use esker_s3::S3Error;
 use esker_types::{FormatLevel, ObjectKey, Sequence, VersionId};
+use futures::future::BoxFuture;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -164,7 +164,6 @@ impl Replicator {
     }
 }
 
-#[async_trait]
 impl Courier for Replicator {
     type Item = Task;
     type Recipient = Copier;
@@ -196,41 +195,55 @@ impl Courier for Replicator {
         Ok(Vec::from_iter(self.job.task(&version.key, version.sequence, work, self.skipped)))
     }
 
-    async fn scan(&mut self, objects: &Objects, read: Sequence) -> Result<Option<Steps<Task>>, S3Error> {
-        if self.scan.is_none() {
-            self.scan = self.due_scan(objects);
-        }
-        let Some(Scan { after, next, steps }) = &mut self.scan else { return Ok(None) };
-        let Some(at) = next.as_ref().filter(|_| steps.len() < SCAN_STEPS_MAX) else { return Ok(None) };
-        let route = Route { group: self.job.id.group, bucket: self.job.id.bucket };
-        let (entries, following) = Walk { route, prefix: "", limit: SCAN_PAGE }.versions(objects, at).await?;
-        let mut tasks = Vec::new();
-        for entry in
-            entries.iter().filter(|entry| entry.latest && entry.sequence > *after && entry.sequence <= read)
-        {
-            if let Some(task) = self.job.task(&entry.key, entry.sequence, Work::Compare(read), self.skipped) {
-                tasks.push(Some(task));
-                steps.push_back(ScanStep::Reached(at.after_key(entry.key.as_str()).to_text()));
+    fn scan<'a>(
+        &'a mut self,
+        objects: &'a Objects,
+        read: Sequence,
+    ) -> BoxFuture<'a, Result<Option<Steps<Task>>, S3Error>> {
+        Box::pin(async move {
+            if self.scan.is_none() {
+                self.scan = self.due_scan(objects);
             }
-        }
-        tasks.push(None);
-        steps.push_back(following.as_ref().map_or(ScanStep::Finished, |at| ScanStep::Reached(at.to_text())));
-        *next = following;
-        Ok(Some(tasks))
+            let Some(Scan { after, next, steps }) = &mut self.scan else { return Ok(None) };
+            let Some(at) = next.as_ref().filter(|_| steps.len() < SCAN_STEPS_MAX) else { return Ok(None) };
+            let route = Route { group: self.job.id.group, bucket: self.job.id.bucket };
+            let (entries, following) =
+                Walk { route, prefix: "", limit: SCAN_PAGE }.versions(objects, at).await?;
+            let mut tasks = Vec::new();
+            for entry in entries
+                .iter()
+                .filter(|entry| entry.latest && entry.sequence > *after && entry.sequence <= read)
+            {
+                if let Some(task) =
+                    self.job.task(&entry.key, entry.sequence, Work::Compare(read), self.skipped)
+                {
+                    tasks.push(Some(task));
+                    steps.push_back(ScanStep::Reached(at.after_key(entry.key.as_str()).to_text()));
+                }
+            }
+            tasks.push(None);
+            steps.push_back(
+                following.as_ref().map_or(ScanStep::Finished, |at| ScanStep::Reached(at.to_text())),
+            );
+            *next = following;
+            Ok(Some(tasks))
+        })
     }
 
     fn note_failure(&mut self, task: &Task) {
         self.stuck = self.job.notes.stuck_at(&task.key);
     }
 
-    async fn recipient(&mut self, all: &Deliveries) -> Result<Copier, S3Error> {
-        let target = find(&all.objects, DeliveryRecord::split_name(&self.job.id.target).0).await?;
-        if let Some((_, copier)) = self.copier.as_ref().filter(|(known, _)| *known == target) {
-            return Ok(copier.clone());
-        }
-        let copier = Copier::new(all, Arc::clone(&self.job), open(all, &target)?);
-        self.copier = Some((target, copier.clone()));
-        Ok(copier)
+    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> BoxFuture<'a, Result<Copier, S3Error>> {
+        Box::pin(async move {
+            let target = find(&all.objects, DeliveryRecord::split_name(&self.job.id.target).0).await?;
+            if let Some((_, copier)) = self.copier.as_ref().filter(|(known, _)| *known == target) {
+                return Ok(copier.clone());
+            }
+            let copier = Copier::new(all, Arc::clone(&self.job), open(all, &target)?);
+            self.copier = Some((target, copier.clone()));
+            Ok(copier)
+        })
     }
 
     fn report(&mut self, report: DeliveryReport, steps: usize) -> DeliveryChange {

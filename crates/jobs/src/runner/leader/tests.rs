@@ -1,13 +1,13 @@
 //! Jobs that only count their rounds, over a metadata layer in memory.
 
 use super::*;
-use async_trait::async_trait;
 use esker_cluster::topology::Topology;
 use esker_cluster::{ClusterView, Interrupted, TopologyWatchOptions, TopologyWatcher};
 use esker_index::command::SetClusterSettings;
 use esker_rpc::Metadata;
 use esker_rpc::testing::{self, MemoryMetadata, sample};
 use esker_types::{ClusterSettings, GroupId};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -48,7 +48,6 @@ struct Reporter {
     pause: Pause,
 }
 
-#[async_trait]
 impl LeaderJob for Reporter {
     fn name(&self) -> &'static str {
         "reporter"
@@ -62,9 +61,11 @@ impl LeaderJob for Reporter {
         self.pause
     }
 
-    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        self.rounds.send(view.version()).expect("the test listens");
-        Ok(())
+    fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        Box::pin(async move {
+            self.rounds.send(view.version()).expect("the test listens");
+            Ok(())
+        })
     }
 }
 

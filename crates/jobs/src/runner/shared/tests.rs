@@ -1,8 +1,8 @@
 //! Jobs that count to a number, in rows that several runners share.
 
 use super::*;
-use async_trait::async_trait;
 use esker_types::GroupId;
+use futures::future::BoxFuture;
 use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -51,7 +51,6 @@ impl Counting {
     }
 }
 
-#[async_trait]
 impl SharedKind for Counting {
     type Id = u8;
     type Job = (u8, u64);
@@ -64,50 +63,58 @@ impl SharedKind for Counting {
         Some(self.handovers.subscribe())
     }
 
-    async fn find(&self, _: GroupId) -> Vec<Found<u8>> {
-        let rows = self.rows.lock().unwrap();
-        let running = rows.iter().filter(|(_, row)| row.left > 0 && row.paused.is_none());
-        let found = |(id, row): (&u8, &Row)| Found {
-            is_vacant: false,
-            id: *id,
-            kind: "counting",
-            name: id.to_string(),
-            group: GroupId::DIRECTORY,
-            heartbeat: row.heartbeat,
-        };
-        running.map(found).collect()
-    }
-
-    async fn claim(&self, found: &Found<u8>) -> Result<(u8, u64), StepError> {
-        Ok((found.id, self.row(found.id, |row| row.revision)))
-    }
-
-    async fn step(&self, (id, revision): &mut (u8, u64)) -> Result<Step, StepError> {
-        let began = Began { node: self.node, job: *id, millis: self.start.elapsed().as_millis() };
-        self.steps.send(began).unwrap();
-        self.row(*id, |row| row.errors.pop_front()).map_or(Ok(()), Err)?;
-        // sleep: a step takes time on the paused clock.
-        sleep(self.step_time).await;
-        self.row(*id, |row| {
-            if row.revision != *revision {
-                return Err(StepError::Superseded);
-            }
-            *revision += 1;
-            (row.left, row.revision, row.heartbeat) = (row.left - 1, *revision, row.heartbeat + 1);
-            Ok(if row.left == 0 { Step::Finished } else { Step::More { commands: 1 } })
+    fn find(&self, _: GroupId) -> BoxFuture<'_, Vec<Found<u8>>> {
+        Box::pin(async move {
+            let rows = self.rows.lock().unwrap();
+            let running = rows.iter().filter(|(_, row)| row.left > 0 && row.paused.is_none());
+            let found = |(id, row): (&u8, &Row)| Found {
+                is_vacant: false,
+                id: *id,
+                kind: "counting",
+                name: id.to_string(),
+                group: GroupId::DIRECTORY,
+                heartbeat: row.heartbeat,
+            };
+            running.map(found).collect()
         })
     }
 
-    async fn renew(&self, found: &Found<u8>) -> Result<(), StepError> {
-        self.row(found.id, |row| {
-            row.heartbeat += 1;
-            row.paused.as_ref().map_or(Ok(()), |_| Err(StepError::Superseded))
+    fn claim<'a>(&'a self, found: &'a Found<u8>) -> BoxFuture<'a, Result<(u8, u64), StepError>> {
+        Box::pin(async move { Ok((found.id, self.row(found.id, |row| row.revision))) })
+    }
+
+    fn step<'a>(&'a self, (id, revision): &'a mut (u8, u64)) -> BoxFuture<'a, Result<Step, StepError>> {
+        Box::pin(async move {
+            let began = Began { node: self.node, job: *id, millis: self.start.elapsed().as_millis() };
+            self.steps.send(began).unwrap();
+            self.row(*id, |row| row.errors.pop_front()).map_or(Ok(()), Err)?;
+            // sleep: a step takes time on the paused clock.
+            sleep(self.step_time).await;
+            self.row(*id, |row| {
+                if row.revision != *revision {
+                    return Err(StepError::Superseded);
+                }
+                *revision += 1;
+                (row.left, row.revision, row.heartbeat) = (row.left - 1, *revision, row.heartbeat + 1);
+                Ok(if row.left == 0 { Step::Finished } else { Step::More { commands: 1 } })
+            })
         })
     }
 
-    async fn pause(&self, (id, _): &(u8, u64), reason: &str) -> Result<(), StepError> {
-        self.row(*id, |row| row.paused = Some(reason.to_owned()));
-        Ok(())
+    fn renew<'a>(&'a self, found: &'a Found<u8>) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move {
+            self.row(found.id, |row| {
+                row.heartbeat += 1;
+                row.paused.as_ref().map_or(Ok(()), |_| Err(StepError::Superseded))
+            })
+        })
+    }
+
+    fn pause<'a>(&'a self, (id, _): &'a (u8, u64), reason: &'a str) -> BoxFuture<'a, Result<(), StepError>> {
+        Box::pin(async move {
+            self.row(*id, |row| row.paused = Some(reason.to_owned()));
+            Ok(())
+        })
     }
 }
 

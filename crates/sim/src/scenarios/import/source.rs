@@ -14,6 +14,7 @@ use esker_client::source::{
 use esker_env::{Random as _, SeededRandom};
 use esker_jobs::{ImportSource, Sources};
 use esker_types::{ByteRange, Timestamp};
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -154,11 +155,16 @@ fn unreachable_source() -> SourceError {
     Error::Unreachable { endpoint: URL.to_owned(), reason: "the connection was reset".to_owned() }.into()
 }
 
-#[async_trait]
 impl Sources for ModelSource {
-    async fn open(&self, _request: &ImportRequest, _bucket: &str) -> Result<ImportSource, SourceError> {
-        self.request().await?;
-        Ok(ImportSource { bucket: Arc::new(self.clone()), product: Product::Other, status: None })
+    fn open<'a>(
+        &'a self,
+        _request: &'a ImportRequest,
+        _bucket: &'a str,
+    ) -> BoxFuture<'a, Result<ImportSource, SourceError>> {
+        Box::pin(async move {
+            self.request().await?;
+            Ok(ImportSource { bucket: Arc::new(self.clone()), product: Product::Other, status: None })
+        })
     }
 }
 
