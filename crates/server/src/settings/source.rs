@@ -547,10 +547,21 @@ fn told(text: &str, error: &toml::de::Error, what: &str) -> String {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let number = before.matches('\n').count();
     let is_secret = |line: &str| line.contains("secret") || line.contains("key_ring");
-    match text.split('\n').nth(number).is_some_and(is_secret) {
-        true => format!("line {}, which names a secret: {what}", number + 1),
-        false => error.to_string(),
+    // A value can span lines, as a key ring does, so the error belongs to the last setting that began.
+    let lines = Vec::from_iter(text.split('\n').take(number + 1));
+    let first = lines.iter().rposition(|line| is_secret(line) || begins_setting(line));
+    match first.filter(|first| is_secret(lines[*first])) {
+        Some(first) if first == number => format!("line {}, which names a secret: {what}", number + 1),
+        Some(first) => {
+            format!("line {}, which may continue the secret of line {}: {what}", number + 1, first + 1)
+        }
+        None => error.to_string(),
     }
+}
+
+fn begins_setting(line: &str) -> bool {
+    let key = line.split('=').next().and_then(|key| key.split_whitespace().next());
+    key.is_some_and(|key| unknown_key(key.trim_matches(['"', '\''])).is_none())
 }
 
 fn filled<T>(first: Vec<T>, second: Vec<T>) -> Vec<T> {
@@ -589,6 +600,11 @@ mod tests {
             ("cluster_secret = 72727272727272727", "it must be a text in quotes"),
             ("cluster_secret = ['hunter2hunter2']", "it must be a text in quotes"),
             ("cluster_secret = 'hunter2hunter2'\ncluster_secret = 'hunter2hunter2'", "duplicate key"),
+            ("key_ring = '''\nold = hunter2\nnew = hunter2", "may continue the secret of line 2: "),
+            ("key_ring = \"\"\"\nold = hunter2\\q\n\"\"\"", "line 3, which may continue"),
+            ("key_ring = 'old = hunter2'\nnew = hunter2", "line 3, which may continue"),
+            ("cluster_secret = '''hunter2hunter2", "secret"),
+            ("cluster_secret = 'hunter2hunter2'\nweight = false", "expected a number"),
         ] {
             let error = SettingsSource::from_toml(&format!("region = 'x'\n{line}\n")).expect_err(line);
             assert!(
