@@ -571,6 +571,8 @@ fn filled<T>(first: Vec<T>, second: Vec<T>) -> Vec<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::prelude::*;
+    use proptest::sample::select;
 
     #[track_caller]
     fn refused(text: &str, because: &str) {
@@ -639,5 +641,42 @@ mod tests {
             SettingsSource::from_toml("drain_seconds = 1\ndrain_timeout = 1").is_err(),
             "one setting twice"
         );
+    }
+
+    /// Values of every type, at the edges of what settings take.
+    const VALUES: &str = "0|1|3|-1|256|65536|4294967296|9223372036854775807|0.5|1e300|nan|inf|true|false|1979-05-27|{}|[]|\
+        ''|' '|'ü'|'on'|'off'|'auto'|'4+2'|'255+255'|'1ms'|'18446744073709551615'|'16777215TiB'|':0'|'a:1'|'[::]:1'|\
+        'http://a:1'|'https://a/'|'d{1...2}'|'2030-01-01T00:00:00Z'|['']|['a:1', 'a:1']|['storage']|['10.0.0.0/33']";
+
+    fn any_line() -> impl Strategy<Value = String> {
+        let all = SettingsSource::augment_args(clap::Command::new("file"));
+        let keys = Vec::from_iter(all.get_arguments().map(|arg| arg.get_id().to_string()));
+        (select(keys), select(Vec::from_iter(VALUES.split('|'))))
+            .prop_map(|(key, value)| format!("{key} = {value}"))
+    }
+
+    proptest! {
+        #[test]
+        fn the_order_of_lines_does_not_matter(lines in prop::collection::vec(any_line(), 1..16)) {
+            // Most values don't fit their key, and one such line would keep the others from being checked together.
+            let mut lines = Vec::from_iter(lines.into_iter().filter(|line| SettingsSource::from_toml(line).is_ok()));
+            let load = |lines: &[String]| {
+                let given = SettingsSource::from_toml(&lines.join("\n")).ok()?;
+                Some(given.complete().map_err(|error| error.to_string()))
+            };
+            let forwards = load(&lines);
+            lines.reverse();
+            prop_assert!(load(&lines) == forwards);
+        }
+
+        #[test]
+        fn no_damage_to_a_secret_shows_it(
+            key in select(&["root_secret_key", "cluster_secret", "key_ring"][..]),
+            value in r#"("|'|"""|'''|\[)?(hunter2|a = hunter2|["'\\\n\r\x00 #,\]]){1,8}"#,
+        ) {
+            if let Err(error) = SettingsSource::from_toml(&format!("region = 'x'\n{key} = {value}")) {
+                prop_assert!(!error.contains("hunter2"), "{error}");
+            }
+        }
     }
 }
