@@ -6,6 +6,7 @@ use esker_index::backup::{Loss, LossFinder};
 use esker_index::keys;
 use esker_index::records::{DirectoryEntry, DirectoryState, Record as _};
 use esker_index::rows::RowsError;
+use esker_types::limits::OBJECT_BYTES_MAX;
 use esker_types::{BlobId, DataId, GroupId, blobs_of};
 use futures::stream::{self, LocalBoxStream, StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeSet;
@@ -13,6 +14,9 @@ use std::collections::BTreeSet;
 /// How many blobs are looked for together. They take about 70 MiB, and can cost a list request for each of the 256 folders
 /// on top of one for each 1,000 files.
 const BATCH_BLOBS: usize = 1 << 20;
+/// The largest object, with ample room for what encryption adds. An unchecked length could name 2³² blobs, whose list does not
+/// fit into memory.
+const DATA_BYTES_MAX: u64 = 2 * OBJECT_BYTES_MAX;
 
 impl Repository {
     /// The rows of one of a backup's [groups](Catalog::groups) in key order, a piece at a time.
@@ -168,7 +172,11 @@ impl Repository {
             let (Ok(data), Ok(length)) = (data[..].try_into(), length[..].try_into()) else {
                 return Err(Error::damaged(&id.name(), "is not a list of data"));
             };
-            blobs.extend(blobs_of(DataId::from_bytes(data), u64::from_be_bytes(length)));
+            let length = u64::from_be_bytes(length);
+            if length > DATA_BYTES_MAX {
+                return Err(Error::damaged(&id.name(), "lists data that is larger than any object"));
+            }
+            blobs.extend(blobs_of(DataId::from_bytes(data), length));
         }
         Ok(blobs)
     }

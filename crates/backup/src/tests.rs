@@ -92,6 +92,14 @@ async fn stray_files_are_not_backups() {
     assert_eq!(repository.names().await.unwrap(), [catalog.name()]);
 }
 
+#[tokio::test]
+async fn a_list_of_data_with_an_impossible_length_is_damaged() {
+    let (repository, catalog) = (repository(&SimDisk::new()), catalog(1, Origin::Live));
+    let list = piece::encode(&[(vec![5; 16].into(), vec![0xff; 8].into())]);
+    repository.write(&catalog.data[0].name(), &list).await.unwrap();
+    assert!(matches!(repository.blobs(&catalog).try_concat().await, Err(Error::Damaged { .. })));
+}
+
 #[test]
 fn blobs_sort_as_their_names_do() {
     let ids = [0x0100, 0x0001, 0x0200].map(|id: u128| DataId::from_bytes(id.to_be_bytes()));
