@@ -7,6 +7,8 @@ pub mod identities;
 pub mod input;
 pub mod leaves;
 pub mod mutate;
+pub mod repository;
+pub mod runtime;
 pub mod targets;
 
 /// One function to feed.
@@ -46,9 +48,16 @@ targets!(
     sqs_calls,
     iam_calls,
     batch_jobs,
+    api_calls,
+    console_forms,
+    console_cookies,
+    rule_documents,
     store_replies,
+    import_replies,
     mirror_messages,
     backup_rows,
+    backup_files,
+    backup_names,
     short_texts,
     wal_segments,
     storage_segments,

@@ -3,7 +3,7 @@
 use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::pages::{self, sign_in, single_sign_on};
-use crate::security::{self, Attempts, Cookie, Cookies, Key, Purpose, Session, header_text};
+use crate::security::{self, Attempts, Cookies, Key, Purpose, Session, header_text};
 use crate::settings::{PlainSignIn, Settings};
 use crate::store::Store;
 use crate::url::Url;
@@ -181,9 +181,7 @@ impl Console {
     }
 
     async fn session(&self, head: &Parts, visitor: Visitor) -> Result<Option<Session>> {
-        let find = |purpose| self.cookies(visitor).find(purpose, &head.headers);
-        let cookie = find(Purpose::Session).or_else(|| find(Purpose::OldSession)).and_then(Cookie::parse);
-        let Some(cookie) = cookie else { return Ok(None) };
+        let Some(cookie) = self.cookies(visitor).session(&head.headers) else { return Ok(None) };
         let holder = self.key_holder(&cookie.key).await?;
         let session =
             holder.and_then(|holder| Session::resume(cookie, holder, self.components.gateway.access_time()));

@@ -70,8 +70,11 @@ impl Params {
         else {
             return Err(Failure::invalid("The form is too large, or did not arrive in full."));
         };
-        let query = head.uri.query().unwrap_or_default();
-        Ok(Params(Query::parse(&format!("{query}&{}", String::from_utf8_lossy(&form.to_bytes())))?))
+        Params::parse(head.uri.query().unwrap_or_default(), &form.to_bytes())
+    }
+
+    pub(crate) fn parse(query: &str, form: &[u8]) -> Result<Params> {
+        Ok(Params(Query::parse(&format!("{query}&{}", String::from_utf8_lossy(form)))?))
     }
 
     /// A value, unless it is missing or empty.

@@ -15,6 +15,7 @@ mod console;
 mod context;
 mod failure;
 mod history;
+mod input;
 mod pages;
 mod reply;
 mod security;
@@ -26,4 +27,5 @@ mod view;
 
 pub use console::{Components, Console};
 pub use history::MetricHistory;
+pub use input::{CookieInput, FormInput};
 pub use settings::{InvalidPublicUrl, PlainSignIn, PublicUrl, S3Address, Settings, SingleSignOn};

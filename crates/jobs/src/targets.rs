@@ -118,7 +118,7 @@ async fn add(Context { objects, deliveries }: Context<'_>, id: &str, body: &[u8]
     objects.change_target(id, change).await
 }
 
-fn parse_body(body: &[u8]) -> Result<NewTarget, S3Error> {
+pub(crate) fn parse_body(body: &[u8]) -> Result<NewTarget, S3Error> {
     // The parser's own message may quote the secret.
     let new: NewTarget = serde_json::from_slice(body).map_err(|error| {
         let (line, column) = (error.line(), error.column());

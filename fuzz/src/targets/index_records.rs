@@ -38,7 +38,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
 }
 
 /// The values of a golden file: a line `# name`, then lines of hex.
-pub(super) fn golden(text: &str) -> Vec<Vec<u8>> {
+pub(crate) fn golden(text: &str) -> Vec<Vec<u8>> {
     let value = |section: &str| {
         let (_name, digits) = section.split_once('\n').expect("a name, then bytes");
         hex::decode(digits.replace('\n', "")).expect("hex")

@@ -1,18 +1,25 @@
 //! One module per target.
 
+pub mod api_calls;
+pub mod backup_files;
+pub mod backup_names;
 pub mod backup_rows;
 pub mod batch_jobs;
 pub mod bodies;
 pub mod bucket_settings;
+pub mod console_cookies;
+pub mod console_forms;
 pub mod form_policies;
 pub mod forms;
 pub mod iam_calls;
 pub mod identifiers;
+pub mod import_replies;
 pub mod index_commands;
 pub mod index_records;
 pub mod mirror_messages;
 pub mod policies;
 pub mod requests;
+pub mod rule_documents;
 pub mod session_tokens;
 pub mod shards;
 pub mod short_texts;

@@ -20,6 +20,8 @@ mod snapshots;
 mod usage;
 mod users;
 
+pub(crate) use lifecycle::form::read as read_lifecycle_rule;
+
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::url::Url;

@@ -39,7 +39,7 @@ pub(crate) async fn answer(
 }
 
 /// Only a page of the console: a link must not be able to send people elsewhere after they sign in.
-pub(super) fn local_page(next: &str) -> &str {
+pub(crate) fn local_page(next: &str) -> &str {
     if next.starts_with("/ui/") { next } else { "/ui/" }
 }
 

@@ -1,5 +1,6 @@
 //! The names and attributes of the console's cookies.
 
+use super::session::Cookie;
 use esker_access::AccountId;
 use esker_gateway::Scheme;
 use esker_types::ClusterId;
@@ -36,6 +37,12 @@ impl Cookies {
             lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
         let wanted = self.name(purpose);
         cookies.find(|(name, _)| *name == wanted).map(|(_, value)| value)
+    }
+
+    /// The session's cookie, under either of its names.
+    pub(crate) fn session(self, headers: &HeaderMap) -> Option<Cookie> {
+        let find = |purpose| self.find(purpose, headers);
+        find(Purpose::Session).or_else(|| find(Purpose::OldSession)).and_then(Cookie::parse)
     }
 
     /// The `Set-Cookie` header that stores a value, or removes the cookie.

@@ -10,4 +10,4 @@ pub(crate) use attempts::Attempts;
 pub(crate) use cookies::{Cookies, Purpose};
 pub(crate) use flow::Flow;
 pub(crate) use origin::{header_text, host, is_same_machine, is_same_origin};
-pub(crate) use session::{Cookie, Key, Session};
+pub(crate) use session::{Key, Session};

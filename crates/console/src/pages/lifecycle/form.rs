@@ -50,7 +50,7 @@ pub(super) fn fields(rule: &Rule) -> Markup {
 }
 
 /// The rule that the form describes. S3 wants all rules' filters in one form, which `other` shows.
-pub(super) fn read(params: &Params, other: Option<&Rule>) -> Result<Rule> {
+pub(crate) fn read(params: &Params, other: Option<&Rule>) -> Result<Rule> {
     let prefix = params.text("keys").to_owned();
     let filter = match other.map(|rule| &rule.filter) {
         Some(Filter::Prefix(_)) => Filter::Prefix(prefix),

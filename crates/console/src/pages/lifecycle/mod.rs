@@ -1,6 +1,6 @@
 //! A bucket's lifecycle rules. They remove data for good, so every change is previewed before it can be saved.
 
-mod form;
+pub(super) mod form;
 mod preview;
 mod sentences;
 
