@@ -546,10 +546,13 @@ impl SettingsSource {
 fn told(text: &str, error: &toml::de::Error, what: &str) -> String {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let number = before.matches('\n').count();
-    let is_secret = |line: &str| line.contains("secret") || line.contains("key_ring");
+    let is_secret = |line: &str| ["secret", "key_ring", "key-ring"].iter().any(|word| line.contains(word));
     // A value can span lines, as a key ring does, so the error belongs to the last setting that began.
     let lines = Vec::from_iter(text.split('\n').take(number + 1));
     let first = lines.iter().rposition(|line| is_secret(line) || begins_setting(line));
+    // Inside such a string, a key may have the name of a setting.
+    let opens_string = |line: &&str| is_secret(line) && (line.contains("'''") || line.contains("\"\"\""));
+    let first = lines.iter().rposition(opens_string).or(first);
     match first.filter(|first| is_secret(lines[*first])) {
         Some(first) if first == number => format!("line {}, which names a secret: {what}", number + 1),
         Some(first) => {
@@ -604,6 +607,7 @@ mod tests {
             ("cluster_secret = 'hunter2hunter2'\ncluster_secret = 'hunter2hunter2'", "duplicate key"),
             ("key_ring = '''\nold = hunter2\nnew = hunter2", "may continue the secret of line 2: "),
             ("key_ring = \"\"\"\nold = hunter2\\q\n\"\"\"", "line 3, which may continue"),
+            ("key-ring = '''\nzone = hunter2", "may continue the secret of line 2: "),
             ("key_ring = 'old = hunter2'\nnew = hunter2", "line 3, which may continue"),
             ("cluster_secret = '''hunter2hunter2", "secret"),
             ("cluster_secret = 'hunter2hunter2'\nweight = false", "expected a number"),
