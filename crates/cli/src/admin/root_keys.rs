@@ -18,7 +18,7 @@ pub(super) struct RootKeys {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Ends a pair of root keys at once, on every node
+    /// Ends a pair of root keys on every node, within a second
     Retire {
         /// Its id, or its access key if no other pair has that
         key: String,
