@@ -8,11 +8,11 @@ use esker_cli::terminal;
 use esker_s3::times::format_iso8601;
 use std::collections::BTreeMap;
 
-/// What to do if no backup is named, and the repository has those of several stores.
+/// What to do if the repository has the backups of several stores, and the choice among them is not clear.
 #[derive(Clone, Copy)]
 pub(super) enum Ambiguity {
     Refuse,
-    /// Take the newest.
+    /// Take the newest, or the best of each group.
     Warn,
 }
 
@@ -38,16 +38,15 @@ pub(super) async fn choose(
         return Ok(repository.catalog(name).await?);
     }
     let (all, unreadable) = survey(repository).await?;
-    let (chosen, ambiguity) = match name {
-        // A data directory that was only moved looks like a copy, so the operator must be able to insist.
-        Some(name) => (merged_salvage(repository, &all, &name).await?, Ambiguity::Warn),
-        None => (newest(repository, &all, ambiguity).await?, ambiguity),
+    let chosen = match name {
+        Some(name) => merged_salvage(repository, &all, &name).await?,
+        None => newest(repository, &all, ambiguity).await?,
     };
     let lineage = Lineage::of(&chosen);
     if (lineage.is_partial || lineage.origin != Origin::Live)
         && let Some(copies) = lineage.copies(&all)
     {
-        ambiguity.report(describe_copies(&lineage, &copies))?;
+        ambiguity.report(describe_copies(&copies))?;
     }
     for error in unreadable {
         terminal::note(&format!("esker: warning: an unreadable backup was not considered: {error}"));
@@ -55,14 +54,15 @@ pub(super) async fn choose(
     Ok(chosen)
 }
 
-fn describe_copies(chosen: &Lineage, copies: &Copies<'_>) -> String {
+fn describe_copies(copies: &Copies<'_>) -> String {
     let mut text = "the repository has backups of several copies of this store, and the restore could take the wrong one or mix \
                     their groups.\n"
         .to_owned();
     let lists = [
         ("Of the copy that it would restore", &copies.own),
         ("Of another copy", &copies.other),
-        ("Of either", &copies.unknown),
+        ("Of both, and so to be kept", &copies.shared),
+        ("Of an unknown copy", &copies.unknown),
     ];
     for (label, backups) in lists.into_iter().filter(|(_, backups)| !backups.is_empty()) {
         text += &format!("{label}:\n");
@@ -70,11 +70,8 @@ fn describe_copies(chosen: &Lineage, copies: &Copies<'_>) -> String {
             text += &format!("  {name}, with {}\n", counted(*buckets as u64, "bucket", "buckets"));
         }
     }
-    format!(
-        "{text}Move those of the copy that you don't want out of the folder `backups`. If the store was only moved, and never ran \
-         twice, give --backup {}",
-        chosen.name
-    )
+    text + "Move the salvages and the later backups of the copy that you don't want out of the folder `backups`. If the store was \
+            only moved, and never ran twice, give --store-was-moved"
 }
 
 /// Says how old each skipped group is, and whether a choice by name has passed over a salvage.
@@ -173,6 +170,9 @@ async fn newest(
         ));
     }
     lines.dedup();
+    for Lineage { name, cluster, .. } in all.iter().filter(|it| it.origin != Origin::Live) {
+        lines.push(format!("  {name} of cluster {cluster} is a salvage, which may have later changes"));
+    }
     ambiguity.report(lines.join("\n"))?;
     Ok(newest)
 }

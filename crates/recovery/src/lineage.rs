@@ -36,9 +36,11 @@ pub(super) struct Lineage {
 
 /// The backups of a store that was copied, each list oldest first.
 pub(super) struct Copies<'a> {
-    /// Those in the history of a chosen backup.
+    /// Those that are only in the history of a chosen backup.
     pub(super) own: Vec<&'a Lineage>,
     pub(super) other: Vec<&'a Lineage>,
+    /// Those from before the copy was made.
+    pub(super) shared: Vec<&'a Lineage>,
     /// Those without a mark, such as a salvage whose group 0 was damaged.
     pub(super) unknown: Vec<&'a Lineage>,
 }
@@ -123,17 +125,23 @@ impl Lineage {
     }
 
     /// For a backup that was merged from several: the backups of each copy of its store, if it has a group from another copy,
-    /// or if that has a salvage too.
+    /// or if it is a salvage that another copy competes with.
     pub(super) fn copies<'a>(&'a self, all: &'a [Lineage]) -> Option<Copies<'a>> {
         let same_id = || all.iter().filter(|it| it.cluster == self.cluster);
         let known = [self].into_iter().chain(same_id().rev()).find(|it| it.mark.is_some())?;
-        let history = history(vec![known], all);
+        let own_history = history(vec![known], all);
         let (marked, unknown): (Vec<_>, _) = same_id().partition(|it| it.mark.is_some());
         let (own, other): (Vec<_>, Vec<_>) =
-            marked.into_iter().partition(|it| history.contains(&*it.name) || it.follows(known));
+            marked.into_iter().partition(|it| own_history.contains(&*it.name) || it.follows(known));
         let is_mixed = self.parts.iter().any(|part| own.iter().all(|it| !it.parts.contains(part)));
-        let competes = self.origin != Origin::Live && other.iter().any(|it| it.origin != Origin::Live);
-        (!other.is_empty() && (is_mixed || competes)).then_some(Copies { own, other, unknown })
+        // A store that was only moved has all backups from its old place before those from its new one.
+        let is_rival = |it: &&Lineage| {
+            it.origin != Origin::Live || own.first().is_some_and(|first| first.name < it.name)
+        };
+        let competes = self.origin != Origin::Live && other.iter().any(is_rival);
+        let other_history = history(other.clone(), all);
+        let (shared, own) = own.into_iter().partition(|it| other_history.contains(&*it.name));
+        (!other.is_empty() && (is_mixed || competes)).then_some(Copies { own, other, shared, unknown })
     }
 
     fn branched_before(&self, other: &Lineage) -> bool {
@@ -242,9 +250,17 @@ mod tests {
             let suspects = merged.copies(&all).into_iter().flat_map(|it| [it.other, it.unknown].concat());
             Vec::from_iter(suspects.map(|it| &*it.name)).join(" ")
         };
+        let all = [shared.clone(), best.clone(), with(&clone, salvaged, &[(0, 3)])];
+        let copies = best.copies(&all).unwrap();
+        assert_eq!(
+            [copies.own, copies.shared].map(|side| Vec::from_iter(side.iter().map(|it| &*it.name))),
+            [["2"], ["1"]]
+        );
         assert_eq!(twins(&behind, &[]), "");
         assert_eq!(twins(&behind, &[&with(&clone, salvaged, &[(0, 3)])]), "3");
-        assert_eq!(twins(&behind, &[&regular]), "", "nothing is taken from it");
+        assert_eq!(twins(&behind, &[&regular]), "3", "the other copy went on");
+        let moved = with(&next(&shared, 2, 7), salvaged, &[(0, 2)]);
+        assert!(moved.copies(&[shared.clone(), moved.clone()]).is_none());
         assert_eq!(twins(&regular, &[]), "3");
         assert_eq!(twins(&unmarked, &[&behind]), "", "there is no sign of a copy");
         assert_eq!(twins(&unmarked, &[&regular]), "3 4");

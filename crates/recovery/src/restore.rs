@@ -58,6 +58,9 @@ pub struct Restore {
     /// Restores a backup that was salvaged, or that lacks data, and records the loss as accepted
     #[arg(long)]
     accept_data_loss: bool,
+    /// Goes on although the backups seem to be of several copies of the store, as they do after its data directory was moved
+    #[arg(long, conflicts_with = "list")]
+    store_was_moved: bool,
     #[command(flatten)]
     output: FormatArgs,
 }
@@ -83,7 +86,7 @@ impl Restore {
                 json!({ "backups": backups }),
             ));
         }
-        let ambiguity = if self.check { Ambiguity::Warn } else { Ambiguity::Refuse };
+        let ambiguity = if self.check || self.store_was_moved { Ambiguity::Warn } else { Ambiguity::Refuse };
         let catalog = choose(&repository, self.backup, ambiguity).await?;
         warn_of_early_repair(&repository, &catalog).await?;
         warn_of_partial(&repository, &catalog).await?;

@@ -276,13 +276,15 @@ fn the_salvages_of_a_store_and_of_its_clone_are_never_mixed() {
     assert!(refusal.contains("another copy") && refusal.contains(&of_clone), "{refusal}");
     assert!(command("restore saved --check").stderr.contains("another copy"));
 
-    let (_, name) = refusal.trim_end().rsplit_once("--backup ").expect("a way to insist");
-    let insisted = command(&format!(
-        "restore saved --data-dir insisted --without-identity-key --accept-data-loss --backup {name}"
-    ));
-    assert_eq!(insisted.code, Some(0), "{insisted:?}");
+    let insisted =
+        command("restore saved --data-dir moved --without-identity-key --accept-data-loss --store-was-moved");
+    assert!(insisted.code == Some(0) && insisted.stderr.contains("another copy"), "{insisted:?}");
 
-    std::fs::remove_file(dir.path().join("saved/backups").join(of_clone)).expect("its file");
+    // Either copy may have the longer log, and so be the one that would be restored.
+    let listed = refusal.split("\nOf ").find(|list| list.contains(&of_clone)).expect("a list for each copy");
+    for (name, _) in listed.lines().filter_map(|line| line.strip_prefix("  ")?.split_once(',')) {
+        std::fs::remove_file(dir.path().join("saved/backups").join(name)).expect("its file");
+    }
     restore().success();
     let restored = Server::start_in(&dir.path().join("new"), Options::default()).expect("it starts");
     send(&restored, Request::new("HEAD", "/original")).expect_status(200);
