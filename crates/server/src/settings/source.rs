@@ -551,8 +551,13 @@ fn told(text: &str, error: &toml::de::Error, what: &str) -> String {
     let lines = Vec::from_iter(text.split('\n').take(number + 1));
     let first = lines.iter().rposition(|line| is_secret(line) || begins_setting(line));
     // Inside such a string, a key may have the name of a setting.
-    let opens_string = |line: &&str| is_secret(line) && (line.contains("'''") || line.contains("\"\"\""));
-    let first = lines.iter().rposition(opens_string).or(first);
+    let is_open = |at: &usize| {
+        let rest = lines[*at..number].concat();
+        ["'''", "\"\"\""]
+            .iter()
+            .any(|quotes| lines[*at].contains(quotes) && rest.matches(quotes).count() == 1)
+    };
+    let first = (0..number).filter(|at| is_secret(lines[*at])).rfind(is_open).or(first);
     match first.filter(|first| is_secret(lines[*first])) {
         Some(first) if first == number => format!("line {}, which names a secret: {what}", number + 1),
         Some(first) => {
@@ -608,6 +613,7 @@ mod tests {
             ("key_ring = '''\nold = hunter2\nnew = hunter2", "may continue the secret of line 2: "),
             ("key_ring = \"\"\"\nold = hunter2\\q\n\"\"\"", "line 3, which may continue"),
             ("key-ring = '''\nzone = hunter2", "may continue the secret of line 2: "),
+            ("key_ring = '''\nold = hunter2\n'''\nweight = false", "expected a number"),
             ("key_ring = 'old = hunter2'\nnew = hunter2", "line 3, which may continue"),
             ("cluster_secret = '''hunter2hunter2", "secret"),
             ("cluster_secret = 'hunter2hunter2'\nweight = false", "expected a number"),
