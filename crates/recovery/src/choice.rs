@@ -26,27 +26,32 @@ impl Ambiguity {
     }
 }
 
-/// The backup with this name, or else the newest.
+/// The backup with this name, or else the newest. `copies_ambiguity` applies to a salvage or a merged backup of a copied store.
 pub(super) async fn choose(
     repository: &Repository,
     name: Option<String>,
     ambiguity: Ambiguity,
+    copies_ambiguity: Ambiguity,
 ) -> Result<Catalog, BackupError> {
-    if let Some(name) = &name
-        && repository.names().await?.contains(name)
-    {
-        return Ok(repository.catalog(name).await?);
-    }
+    let file = match &name {
+        Some(name) if repository.names().await?.contains(name) => Some(repository.catalog(name).await?),
+        _ => None,
+    };
+    let salvage = match file {
+        Some(regular) if regular.origin == Origin::Live => return Ok(regular),
+        salvage => salvage,
+    };
     let (all, unreadable) = survey(repository).await?;
-    let chosen = match name {
-        Some(name) => merged_salvage(repository, &all, &name).await?,
-        None => newest(repository, &all, ambiguity).await?,
+    let chosen = match (salvage, name) {
+        (Some(salvage), _) => salvage,
+        (None, Some(name)) => merged_salvage(repository, &all, &name).await?,
+        (None, None) => newest(repository, &all, ambiguity).await?,
     };
     let lineage = Lineage::of(&chosen);
     if (lineage.is_partial || lineage.origin != Origin::Live)
         && let Some(copies) = lineage.copies(&all)
     {
-        ambiguity.report(describe_copies(&copies))?;
+        copies_ambiguity.report(describe_copies(&copies))?;
     }
     for error in unreadable {
         terminal::note(&format!("esker: warning: an unreadable backup was not considered: {error}"));
@@ -170,9 +175,6 @@ async fn newest(
         ));
     }
     lines.dedup();
-    for Lineage { name, cluster, .. } in all.iter().filter(|it| it.origin != Origin::Live) {
-        lines.push(format!("  {name} of cluster {cluster} is a salvage, which may have later changes"));
-    }
     ambiguity.report(lines.join("\n"))?;
     Ok(newest)
 }

@@ -108,7 +108,11 @@ impl Lineage {
         let first = all.iter().find(|it| it.cluster == self.cluster).unwrap_or(self);
         for other in all.iter().rev() {
             let is_continued = match other.cluster == self.cluster {
-                true => own.contains(&*other.name) || other.mark.is_none() || other.origin != Origin::Live,
+                true => {
+                    own.contains(&*other.name)
+                        || other.mark.is_none()
+                        || (other.origin != Origin::Live && other.follows(self))
+                }
                 // A restored store succeeds its original, unless that has a later backup than the one that was restored.
                 false => {
                     self.is_restored()
@@ -255,6 +259,10 @@ mod tests {
         assert_eq!(
             [copies.own, copies.shared].map(|side| Vec::from_iter(side.iter().map(|it| &*it.name))),
             [["2"], ["1"]]
+        );
+        assert!(
+            verdict(&[&behind, &best, &regular]).ends_with("| 2"),
+            "a salvage is a rival of the other copy's backup"
         );
         assert_eq!(twins(&behind, &[]), "");
         assert_eq!(twins(&behind, &[&with(&clone, salvaged, &[(0, 3)])]), "3");

@@ -58,7 +58,7 @@ pub struct Restore {
     /// Restores a backup that was salvaged, or that lacks data, and records the loss as accepted
     #[arg(long)]
     accept_data_loss: bool,
-    /// Goes on although the backups seem to be of several copies of the store, as they do after its data directory was moved
+    /// Restores a salvage although the backups seem to be of several copies of the store, as they do after its data directory was moved
     #[arg(long, conflicts_with = "list")]
     store_was_moved: bool,
     #[command(flatten)]
@@ -86,8 +86,9 @@ impl Restore {
                 json!({ "backups": backups }),
             ));
         }
-        let ambiguity = if self.check || self.store_was_moved { Ambiguity::Warn } else { Ambiguity::Refuse };
-        let catalog = choose(&repository, self.backup, ambiguity).await?;
+        let ambiguity = if self.check { Ambiguity::Warn } else { Ambiguity::Refuse };
+        let copies_ambiguity = if self.store_was_moved { Ambiguity::Warn } else { ambiguity };
+        let catalog = choose(&repository, self.backup, ambiguity, copies_ambiguity).await?;
         warn_of_early_repair(&repository, &catalog).await?;
         warn_of_partial(&repository, &catalog).await?;
         let report = async |missing| Report::new(&catalog).with_missing(&repository, &catalog, missing).await;

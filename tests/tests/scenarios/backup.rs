@@ -274,6 +274,9 @@ fn the_salvages_of_a_store_and_of_its_clone_are_never_mixed() {
     let restore = || command("restore saved --data-dir new --without-identity-key --accept-data-loss");
     let refusal = restore().failure();
     assert!(refusal.contains("another copy") && refusal.contains(&of_clone), "{refusal}");
+    let named =
+        format!("restore saved --data-dir new --without-identity-key --accept-data-loss --backup {of_clone}");
+    assert!(command(&named).failure().contains("another copy"));
     assert!(command("restore saved --check").stderr.contains("another copy"));
 
     let insisted =
