@@ -87,8 +87,9 @@ impl History {
                 return left;
             }
             assert!(begun.elapsed().as_secs() < by_length(120, 1_200), "{left} are left\n{}", server.logs());
+            // Jobs yield to ten requests a second, so faster polling would slow down what a long run measures.
             // sleep: the server does it by itself and tells nobody
-            std::thread::sleep(Duration::from_millis(20));
+            std::thread::sleep(Duration::from_millis(by_length(20, 200)));
         }
     }
 
