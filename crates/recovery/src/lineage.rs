@@ -106,12 +106,15 @@ impl Lineage {
     pub(super) fn rivals<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a Lineage> {
         let (own, mut rivals) = (history(vec![self], all), Vec::<&Lineage>::new());
         let first = all.iter().find(|it| it.cluster == self.cluster).unwrap_or(self);
+        // Salvages are never pruned, so one may outlive all backups that remember its mark.
+        let oldest =
+            all.iter().find(|it| it.origin == Origin::Live && own.contains(&*it.name)).unwrap_or(self);
         for other in all.iter().rev() {
             let is_continued = match other.cluster == self.cluster {
                 true => {
                     own.contains(&*other.name)
                         || other.mark.is_none()
-                        || (other.origin != Origin::Live && other.follows(self))
+                        || (other.origin != Origin::Live && (other.follows(self) || other.name < oldest.name))
                 }
                 // A restored store succeeds its original, unless that has a later backup than the one that was restored.
                 false => {
@@ -261,7 +264,7 @@ mod tests {
             [["2"], ["1"]]
         );
         assert!(
-            verdict(&[&behind, &best, &regular]).ends_with("| 2"),
+            verdict(&[&shared, &best, &regular]).ends_with("| 2"),
             "a salvage is a rival of the other copy's backup"
         );
         assert_eq!(twins(&behind, &[]), "");
@@ -281,6 +284,8 @@ mod tests {
         let middle = later(&oldest);
         assert_eq!(verdict(&[&oldest, &middle, &later(&middle)]), "1000 1900 2800 | ");
         assert_eq!(verdict(&[&oldest, &later(&middle)]), "2800 | 1000");
+        let salvage = Lineage { origin: Origin::Salvaged { term: 1, index: 1 }, ..oldest };
+        assert_eq!(verdict(&[&salvage, &later(&middle)]), "2800 | ");
     }
 
     #[test]
