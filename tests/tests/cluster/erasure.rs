@@ -174,7 +174,12 @@ async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
     refused(&admin(&cluster, "cluster set --erasure 4+1 --replicas 2"), "use 2+1");
     refused(&admin(&cluster, "cluster set --erasure 2+1"), "--accept-single-parity");
     refused(&admin(&cluster, "cluster set --erasure auto --voters 4"), "odd number");
-    let plan = parsed(admin(&cluster, "erasure plan 2+1 --json"));
+    // A plan needs each node's size, which comes with its first ping.
+    let plan = eventually("a plan", PATIENCE, || match admin(&cluster, "erasure plan 2+1 --json") {
+        early if early.stderr.contains("unknown until it answers") => Err(early.stderr),
+        planned => Ok(parsed(planned)),
+    });
+    let plan = plan.unwrap_or_else(|why| panic!("{why}"));
     assert_eq!(plan["survives"], json!({"disks": 1, "hosts": 1}));
     let wide = admin(&cluster, "erasure plan 4+2");
     refused(&wide, "needs 6");
