@@ -86,6 +86,11 @@ impl Options {
         Options { binary: Some(binary.to_owned()), ..self }
     }
 
+    /// Serves S3 at this address, such as that of a server that has stopped.
+    pub fn at(self, address: SocketAddr) -> Options {
+        Options { s3_address: address.to_string(), ..self }
+    }
+
     /// Has the server make up its root credentials.
     pub fn generated_root(mut self) -> Options {
         self.root = Root::Generated;

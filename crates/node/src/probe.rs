@@ -179,12 +179,15 @@ pub struct ConsoleProbe {
     metrics: Render,
     buckets: BucketMetrics,
     waiting: Arc<Waiting>,
+    /// Cancelled once the gateway goes by the keys of this start. Until then it may accept replaced root keys.
+    keys_settled: CancellationToken,
 }
 
 impl ConsoleProbe {
     /// A probe without a node yet. `metrics` renders Prometheus' text format.
-    pub fn new(metrics: Render, waiting: Arc<Waiting>) -> ConsoleProbe {
-        ConsoleProbe { node: watch::Sender::new(None), metrics, buckets: BucketMetrics::default(), waiting }
+    pub fn new(metrics: Render, waiting: Arc<Waiting>, keys_settled: CancellationToken) -> ConsoleProbe {
+        let (node, buckets) = (watch::Sender::new(None), BucketMetrics::default());
+        ConsoleProbe { node, metrics, buckets, waiting, keys_settled }
     }
 
     /// Answers for this node from now on.
@@ -196,9 +199,19 @@ impl ConsoleProbe {
         self.node.borrow().clone()
     }
 
-    /// Whether requests can be served now; the reason if not.
-    pub fn check(&self) -> Result<(), String> {
+    /// Whether the node can serve requests now, whatever its keys; the reason if not.
+    pub fn check_node(&self) -> Result<(), String> {
         self.node().ok_or_else(|| self.starting())?.check()
+    }
+
+    /// Whether clients should come; the reason if not.
+    pub fn check(&self) -> Result<(), String> {
+        self.check_node()?;
+        if self.keys_settled.is_cancelled() {
+            Ok(())
+        } else {
+            Err("the node is starting: checking its keys".to_owned())
+        }
     }
 
     fn starting(&self) -> String {

@@ -142,7 +142,7 @@ struct Running {
 struct Ways {
     /// What answers clients until there is a gateway.
     started: CancellationToken,
-    /// The report to systemd, which may now say that the node is ready.
+    /// The probe and the report to systemd, which may now say that the node is ready.
     announced: CancellationToken,
     /// The probe, which from then on says that the node is not ready.
     leaving: CancellationToken,
@@ -216,9 +216,13 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let website_address = websites.as_ref().map(local_address).transpose()?;
     let waiting = Arc::<Waiting>::default();
     let rendered = metrics.clone();
-    let probe = Arc::new(ConsoleProbe::new(Arc::new(move || rendered.render()), waiting.clone()));
     let ways = Ways::default();
-    tokio::spawn(crate::systemd::report_start(probe.clone(), ways.announced.clone()));
+    let probe = Arc::new(ConsoleProbe::new(
+        Arc::new(move || rendered.render()),
+        waiting.clone(),
+        ways.announced.clone(),
+    ));
+    tokio::spawn(crate::systemd::report_start(probe.clone()));
     let starting = ways.started.child_token();
     if let Some(s3) = &s3 {
         tokio::spawn(esker_gateway::serve_starting(
@@ -261,9 +265,11 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         esker_node::background::start_user_jobs(&gateway, backend.load, &ways.stop);
         let ports = (address.port(), website_address.map(|address| address.port()));
         console_ports.open_pages(gateway.local_client(), ports, settings, &world);
+        let objects = gateway.objects();
         // The console has its own listener, which was there before the gateway and stays longer.
-        tokio::spawn(gateway.run(Listeners { s3, console: None, websites }, ways.stop.clone()))
+        (tokio::spawn(gateway.run(Listeners { s3, console: None, websites }, ways.stop.clone())), objects)
     });
+    let (serving, objects) = serving.unzip();
 
     let mut ends = nodes.ends();
     let keys = match await_keys(&nodes, &mut ends, addresses.0.map(|_| &*probe)).await {
@@ -273,6 +279,10 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
             return Err(end);
         }
     };
+    if let Some(objects) = objects.filter(|_| keys.agreement.is_some()) {
+        // The gateway may have read root's keys before this start replaced them.
+        objects.identities.look_now().await;
+    }
     if let Some(address) = website_address {
         banner::websites(scheme, address);
     }
@@ -553,12 +563,12 @@ fn components(
 /// Waits until requests can be served, for a bounded time.
 async fn await_ready(probe: &ConsoleProbe) {
     let ready = async {
-        while probe.check().is_err() {
+        while probe.check_node().is_err() {
             tokio::time::sleep(READY_PAUSE).await;
         }
     };
     if tokio::time::timeout(READY_TIMEOUT, ready).await.is_err()
-        && let Err(reason) = probe.check()
+        && let Err(reason) = probe.check_node()
     {
         tracing::warn!(%reason, "not ready yet: clients are told to try again");
     }

@@ -8,15 +8,14 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
 
 /// A node that waits longer is reported as started all the same. Its peers may be started only after it, and neither that nor
 /// the machine's boot must hang, nor may the unit's start timeout kill it.
 const PATIENCE: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Reports until the node is ready, if systemd listens. `started` is cancelled once the start can no longer fail.
-pub(crate) async fn report_start(probe: Arc<ConsoleProbe>, started: CancellationToken) {
+/// Reports until the node is ready, if systemd listens.
+pub(crate) async fn report_start(probe: Arc<ConsoleProbe>) {
     let Some(name) = std::env::var_os("NOTIFY_SOCKET") else { return };
     let send = |message: &str| {
         let address = match name.as_bytes().strip_prefix(b"@") {
@@ -27,11 +26,7 @@ pub(crate) async fn report_start(probe: Arc<ConsoleProbe>, started: Cancellation
         socket.set_nonblocking(true)?;
         socket.send_to_addr(message.as_bytes(), &address).map(drop)
     };
-    let check = || match probe.check() {
-        Ok(()) if !started.is_cancelled() => Err("the node is starting".to_owned()),
-        checked => checked,
-    };
-    if let Err(error) = report(check, send).await {
+    if let Err(error) = report(|| probe.check(), send).await {
         tracing::warn!(%error, "can't notify systemd at NOTIFY_SOCKET");
     }
 }

@@ -2,17 +2,19 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::http::{Response, send, send_unsigned};
+use e2e::http::{Response, send, send_unsigned, try_exchange};
 use e2e::output::Output;
 use e2e::program::{Finished, esker_aws, run};
 use e2e::request::{Request, encode};
 use e2e::server::{ACCESS_KEY, Options, SECRET_KEY, Server, binary, scratch_dir};
 use e2e::sigv4::Signer;
+use e2e::wait::eventually;
 use serde_json::{Value, json};
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+const PATIENCE: Duration = Duration::from_secs(60);
 const SECRET: &str = "8 ch&r+%";
 
 fn signer(server: &Server, access_key: &str) -> Signer {
@@ -167,6 +169,25 @@ fn new_root_keys_wait_until_no_user_has_their_access_key() {
     esker_aws(&server, &["key", "remove", "app"]).success();
     server.restart();
     as_new_root(&server).expect_status(200);
+}
+
+#[test]
+fn a_server_is_ready_only_once_its_new_root_keys_have_replaced_the_old() {
+    let mut server = start(Options::default());
+    server.sigterm_and_wait();
+    let options = Options::default().at(server.s3()).env("ESKER_ROOT_SECRET_KEY", "another secret key");
+    let data = server.data();
+    let restarting = std::thread::spawn(move || Server::start_on(&data, options));
+    let ask = b"GET /minio/health/ready HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
+    let ready = eventually("it is ready", PATIENCE, || match try_exchange(server.s3(), ask, PATIENCE) {
+        Ok(response) if response.status == 200 => Ok(()),
+        other => Err(format!("{other:?}")),
+    });
+    ready.unwrap_or_else(|why| panic!("{why}"));
+    send(&server, Request::new("GET", "/")).expect_error(403, "SignatureDoesNotMatch");
+    let new = Signer { secret_key: "another secret key".to_owned(), ..Signer::root(&server) };
+    send_unsigned(&server, &new.sign(Request::new("GET", "/"))).expect_status(200);
+    restarting.join().expect("it does not panic").expect("it starts");
 }
 
 // access 68
