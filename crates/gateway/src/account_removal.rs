@@ -4,12 +4,11 @@
 use crate::core::Core;
 use esker_access::AccountId;
 use esker_iam::{ApiError, Call, ErrorCode, NAMED_MAX, name_some};
-use esker_index::query::{ListBatchJobs, ListDirectory};
+use esker_index::query::ListBatchJobs;
 use esker_s3::S3Error;
 use esker_s3::batch::JobId;
 use esker_types::GroupId;
-
-const DIRECTORY_PAGE: usize = 1_000;
+use futures::TryStreamExt as _;
 
 /// Adds what is left to a refusal of DeleteAccount. Other errors pass unchanged.
 pub(crate) async fn explain(core: &Core, call: &Call, mut error: ApiError) -> ApiError {
@@ -24,16 +23,11 @@ pub(crate) async fn explain(core: &Core, call: &Call, mut error: ApiError) -> Ap
 }
 
 async fn left(core: &Core, account: AccountId) -> Result<Vec<String>, S3Error> {
-    let (owner, mut buckets, mut after) = (account.to_string(), Vec::new(), None);
-    while buckets.len() <= NAMED_MAX {
-        let query = ListDirectory { prefix: String::new(), after: after.take(), limit: DIRECTORY_PAGE };
-        let page = core.metadata.ask(GroupId::DIRECTORY, query).await?;
-        after = page.entries.last().map(|(name, _)| name.to_string());
-        buckets
-            .extend(page.entries.into_iter().filter(|(_, entry)| entry.owner == owner).map(|(name, _)| name));
-        if !page.more {
-            break;
-        }
+    let (owner, mut all, mut buckets) = (account.to_string(), core.metadata.buckets("", None), Vec::new());
+    while buckets.len() <= NAMED_MAX
+        && let Some((name, entry)) = all.try_next().await?
+    {
+        buckets.extend((entry.owner == owner).then_some(name));
     }
     let unfinished = ListBatchJobs::unfinished(owner.parse().unwrap_or_default(), NAMED_MAX + 1);
     let jobs = core.metadata.ask(GroupId::DIRECTORY, unfinished).await?;

@@ -4,7 +4,7 @@ use crate::core::Core;
 use esker_client::api::{KeyList, KeyStatus, KeyStep};
 use esker_iam::RingMark;
 use esker_index::command::{ChangeIdentities, StepEnd};
-use esker_index::query::{CountEnvelopes, GetBucketSetting, GetTopology, ListDirectory};
+use esker_index::query::{CountEnvelopes, GetBucketSetting, GetTopology};
 use esker_objects::bucket_settings::BucketSetting as _;
 use esker_objects::encryption::key_name;
 use esker_objects::identities::Changed;
@@ -15,13 +15,13 @@ use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{GroupId, NodeId, NodeRole};
-use futures::future::try_join_all;
+use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeMap;
 
 /// How often an activation is tried while others change identities.
 const TRIES_MAX: usize = 10;
 /// How many buckets are asked for their default encryption at once.
-const BUCKETS_PER_PAGE: usize = 64;
+const BUCKETS_AT_ONCE: usize = 64;
 
 fn required<'a>(given: &'a Query, name: &str) -> Result<&'a str, S3Error> {
     given.get(name).ok_or_else(|| refused(format!("the parameter {name} is missing")))
@@ -84,30 +84,22 @@ async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
     Ok((directory.version(), mark))
 }
 
-/// For each key, the buckets whose default encryption names it.
+/// For each key, the first buckets whose default encryption names it.
 async fn bucket_defaults(core: &Core) -> Result<BTreeMap<String, Vec<String>>, S3Error> {
-    let (mut defaults, mut after) = (BTreeMap::<String, Vec<String>>::new(), None);
-    loop {
-        let query = ListDirectory { prefix: String::new(), after, limit: BUCKETS_PER_PAGE };
-        let page = core.metadata.ask(GroupId::DIRECTORY, query).await?;
-        let mut asked = Vec::new();
-        for (_, entry) in &page.entries {
-            let query = GetBucketSetting { bucket: entry.id, kind: BucketEncryption::KIND };
-            asked.push(core.metadata.ask(entry.group, query));
+    let settings = core.metadata.buckets("", None).map_ok(|(bucket, entry)| async move {
+        let query = GetBucketSetting { bucket: entry.id, kind: BucketEncryption::KIND };
+        Ok((bucket, core.metadata.ask(entry.group, query).await?))
+    });
+    let mut settings = settings.try_buffered(BUCKETS_AT_ONCE).boxed();
+    let mut defaults = BTreeMap::<String, Vec<String>>::new();
+    while let Some((bucket, setting)) = settings.try_next().await? {
+        let default = setting.and_then(|setting| BucketEncryption::decode(&bucket, &setting.value?)?.default);
+        if let Some(DefaultEncryption::Named(Some(id))) = default {
+            let names = defaults.entry(key_name(&id).to_owned()).or_default();
+            names.extend((names.len() < KeyStatus::DEFAULT_OF_MAX).then(|| bucket.to_string()));
         }
-        let settings = try_join_all(asked).await?;
-        for ((bucket, _), setting) in page.entries.iter().zip(settings) {
-            let default =
-                setting.and_then(|setting| BucketEncryption::decode(bucket, &setting.value?)?.default);
-            if let Some(DefaultEncryption::Named(Some(id))) = default {
-                defaults.entry(key_name(&id).to_owned()).or_default().push(bucket.to_string());
-            }
-        }
-        if !page.more {
-            return Ok(defaults);
-        }
-        after = page.entries.last().map(|(name, _)| name.to_string());
     }
+    Ok(defaults)
 }
 
 pub(crate) async fn list(core: &Core) -> Result<KeyList, S3Error> {

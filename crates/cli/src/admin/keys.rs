@@ -175,8 +175,10 @@ impl Ring {
             let missing = if missing_on.is_empty() { "-".to_owned() } else { missing_on.join(", ") };
             rows.add_row([name.clone(), state.to_owned(), envelopes.to_string(), missing]);
             if !default_of.is_empty() {
-                defaults +=
-                    &format!("\nBuckets whose default encryption names {name}: {}\n", default_of.join(", "));
+                let names = default_of.join(", ");
+                let more =
+                    if default_of.len() < KeyStatus::DEFAULT_OF_MAX { "" } else { ", and perhaps more" };
+                defaults += &format!("\nBuckets whose default encryption names {name}: {names}{more}\n");
             }
         }
         let changed = self.changed.map(|changed| format!("{changed} changed\n\n")).unwrap_or_default();

@@ -22,9 +22,14 @@ pub struct KeyStatus {
     pub envelopes: u64,
     /// The ids of the gateways that don't have it.
     pub missing_on: Vec<String>,
-    /// The buckets whose default encryption names it. Releases up to 0.5.0 don't report them.
+    /// The first 100 buckets whose default encryption names it. Releases up to 0.5.0 don't report them.
     #[serde(default)]
     pub default_of: Vec<String>,
+}
+
+impl KeyStatus {
+    /// Most names in `default_of`.
+    pub const DEFAULT_OF_MAX: usize = 100;
 }
 
 /// What one bounded step of a longer task did.

@@ -5,7 +5,6 @@ use super::new_bucket::NewBucket;
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{CommandBody, Guard, PurgeBucket, SealBucket};
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::ListDirectory;
 use esker_objects::headers::BUCKET_REGION;
 use esker_objects::metadata::ProposeError;
 use esker_objects::new_bucket::{self, Creation};
@@ -16,8 +15,9 @@ use esker_s3::tags::TagSet;
 use esker_s3::xml::read;
 use esker_s3::xml::results::{BucketEntry, ListBucketsResult, LocationResult, bucket_arn};
 use esker_s3::{ErrorCode, S3Error};
+use esker_types::BucketName;
 use esker_types::limits::LIST_BUCKETS_MAX;
-use esker_types::{BucketName, GroupId};
+use futures::TryStreamExt as _;
 use hyper::http::{HeaderName, StatusCode, header};
 use tracing::Instrument as _;
 
@@ -26,26 +26,20 @@ const BUCKET_ARN: HeaderName = HeaderName::from_static("x-amz-bucket-arn");
 /// The region in which S3 takes the creation of a bucket that its caller has already as a success.
 const LENIENT_REGION: &str = "us-east-1";
 
-/// So that a small page takes few queries to skip the buckets that it hides.
-const DIRECTORY_PAGE_MIN: usize = 1_000;
-
 pub(super) async fn list(cx: OpContext<'_>, input: &ListBuckets) -> Result<Reply, S3Error> {
     let region = &cx.core.settings.region;
     let elsewhere = input.bucket_region.as_ref().is_some_and(|wanted| wanted != region);
     let limit = input.max_buckets.map_or(LIST_BUCKETS_MAX, usize::from);
     let (account, shows_all) = (cx.owner_name()?, cx.allowed.lists_all_buckets());
-    let (mut buckets, mut after, mut more) = (Vec::new(), input.resume_after.clone(), !elsewhere);
+    let (mut all, mut buckets) =
+        (cx.core.metadata.buckets(&input.prefix, input.resume_after.clone()), Vec::new());
     // The continuation token names a bucket, so a page must end with one that the sender may see.
-    while more && buckets.len() <= limit {
-        let query =
-            ListDirectory { prefix: input.prefix.clone(), after, limit: DIRECTORY_PAGE_MIN.max(limit) };
-        let page = cx.core.metadata.ask(GroupId::DIRECTORY, query).await?;
-        after = page.entries.last().map(|(name, _)| name.to_string());
-        more = page.more;
-        for (name, entry) in page.entries {
-            if entry.owner == account && (shows_all || cx.allowed.may_use_bucket(&name)) {
-                buckets.push(BucketEntry { name, created: entry.created, region: region.clone() });
-            }
+    while !elsewhere
+        && buckets.len() <= limit
+        && let Some((name, entry)) = all.try_next().await?
+    {
+        if entry.owner == account && (shows_all || cx.allowed.may_use_bucket(&name)) {
+            buckets.push(BucketEntry { name, created: entry.created, region: region.clone() });
         }
     }
     let is_truncated = buckets.len() > limit;

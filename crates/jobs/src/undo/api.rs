@@ -5,8 +5,8 @@ use crate::request::{
     Family, Filter, Steer, actions, authorize, authorize_prefix, no_such_job, split_id, visible,
 };
 use esker_client::api::jobs::{Job, JobFailure, JobPage, JobStatus};
-use esker_index::query::{ListDirectory, ListUndoJobs};
-use esker_index::records::{DirectoryState, UndoJob, UndoState};
+use esker_index::query::ListUndoJobs;
+use esker_index::records::{UndoJob, UndoState};
 use esker_objects::Objects;
 use esker_objects::authorize::{Allowed, Creator, Sender};
 use esker_objects::route::Route;
@@ -14,14 +14,14 @@ use esker_s3::S3Error;
 use esker_s3::request::Operation;
 use esker_s3::request::operation::ListBuckets;
 use esker_s3::times::format_iso8601;
-use esker_types::{BucketName, FormatLevel, GroupId};
+use esker_types::{BucketName, FormatLevel};
+use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use std::sync::Arc;
 
 /// A page has the jobs of so many buckets.
 const BUCKETS_PER_PAGE: usize = 50;
-const DIRECTORY_PAGE: usize = 1_000;
 
 #[derive(Clone)]
 pub(crate) struct UndoFamily(pub(crate) Arc<Objects>);
@@ -118,21 +118,15 @@ async fn own_buckets(
     else {
         return Ok(Vec::new());
     };
-    let (mut buckets, mut after) = (Vec::new(), after.map(str::to_owned));
-    loop {
-        let query = ListDirectory { prefix: String::new(), after, limit: DIRECTORY_PAGE };
-        let page = objects.metadata.ask(GroupId::DIRECTORY, query).await?;
-        after = page.entries.last().map(|(name, _)| name.to_string());
-        let own = page.entries.into_iter().filter(|(_, entry)| {
-            entry.state == DirectoryState::Active
-                && objects.account_named(&entry.owner).is_ok_and(|owner| owner.id == account)
-        });
-        buckets.extend(own.map(|(name, entry)| (name, Route { bucket: entry.id, group: entry.group })));
-        if buckets.len() >= BUCKETS_PER_PAGE || !page.more {
-            buckets.truncate(BUCKETS_PER_PAGE);
-            return Ok(buckets);
+    let (mut all, mut own) = (objects.metadata.buckets("", after.map(str::to_owned)), Vec::new());
+    while own.len() < BUCKETS_PER_PAGE
+        && let Some((name, entry)) = all.try_next().await?
+    {
+        if objects.account_named(&entry.owner).is_ok_and(|owner| owner.id == account) {
+            own.push((name, Route { bucket: entry.id, group: entry.group }));
         }
     }
+    Ok(own)
 }
 
 async fn read(objects: &Objects, route: Route, job: Option<u64>) -> Result<Vec<UndoJob>, S3Error> {

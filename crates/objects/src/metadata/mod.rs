@@ -7,6 +7,7 @@
 //! somebody deletes something or adds a disk, and SDKs answer a 503 by sending the whole body again, three to
 //! five times, to a cluster that has no room for it, and by then telling their user to reduce the request rate.
 
+mod directory;
 mod groups;
 mod pending;
 mod stored;

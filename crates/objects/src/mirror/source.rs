@@ -9,21 +9,20 @@ use crate::route::BucketRef;
 use bytes::Bytes;
 use esker_index::command::{ChangeMirror, MirrorChange, ReaderChange};
 use esker_index::query::{
-    CopyForMirror, GetMirror, GetSourceHead, ListDirectory, MirrorChanges, PositionError, ReadForMirror,
-    TypedQuery,
+    CopyForMirror, GetMirror, GetSourceHead, MirrorChanges, PositionError, ReadForMirror, TypedQuery,
 };
 use esker_index::records::{CopiedItem, MirroredVersion, Position, ReaderRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
-use esker_types::{BucketId, BucketName, FormatLevel, GroupId, ObjectKey, Sequence};
+use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence};
 use futures::future::BoxFuture;
-use futures::stream::BoxStream;
+use futures::stream::{BoxStream, TryStreamExt as _};
+use std::future::ready;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a call waits for a change. It may take a second longer.
 const WAIT: Duration = Duration::from_millis(1_400);
-const BUCKETS_PER_PAGE: usize = 1_000;
 
 /// Who calls.
 #[derive(Clone, Copy)]
@@ -195,16 +194,7 @@ impl Objects {
     }
 
     async fn mirrorable_buckets(&self, visitor: Visitor<'_>) -> Result<Vec<BucketName>, S3Error> {
-        let (mut names, mut after) = (Vec::new(), None);
-        loop {
-            let query = ListDirectory { prefix: String::new(), after, limit: BUCKETS_PER_PAGE };
-            let page = self.metadata.ask(GroupId::DIRECTORY, query).await?;
-            after = page.entries.last().map(|(name, _)| name.to_string());
-            let listed = page.entries.into_iter().map(|(name, _)| name);
-            names.extend(listed.filter(|name| (visitor.may_mirror)(name).is_ok()));
-            if !page.more {
-                return Ok(names);
-            }
-        }
+        let names = self.metadata.buckets("", None).map_ok(|(name, _)| name);
+        names.try_filter(|name| ready((visitor.may_mirror)(name).is_ok())).try_collect().await
     }
 }
