@@ -143,13 +143,15 @@ impl Feeds {
         Ok(())
     }
 
-    /// Events from a backup have aged while nobody could deliver them. Trimming decides when they expire.
+    /// Trimming decides when events from a backup expire.
     async fn has_restored_backlog(&self, status: &DeliveryStatus) -> Result<bool, Interrupted> {
         if self.proposer.level(self.group) < FormatLevel::Six {
             return Ok(false);
         }
         let restored = self.proposer.ask(self.group, GetRestored { bucket: status.bucket }).await?;
-        Ok(restored.zip(status.position).is_some_and(|(restored, at)| at.sequence < restored.sequence))
+        Ok(restored
+            .zip(status.position)
+            .is_some_and(|(restored, at)| restored.has_backlog_after(at.sequence)))
     }
 
     /// Proposes one step for each feed. Returns those that need another.

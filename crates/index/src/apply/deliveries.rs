@@ -210,7 +210,7 @@ fn has_missed_changes(
     let unread_since = feed.date_after(context.rows, position.sequence)?;
     let restored: Option<RestoredRecord> = load(context.rows, &keys::restored(feed.bucket))?;
     Ok(bucket.phase == BucketPhase::Sealed
-        && restored.is_none_or(|restored| restored.sequence <= position.sequence)
+        && !restored.is_some_and(|restored| restored.has_backlog_after(position.sequence))
         && unread_since.is_some_and(|date| reader_at(*position).expires_at(date) <= context.expiry_time()))
 }
 

@@ -15,3 +15,10 @@ pub struct RestoredRecord {
     pub pauses_lifecycle: bool,
 }
 record! { "restored bucket", RestoredRecord { sequence, as_of, pauses_lifecycle } }
+
+impl RestoredRecord {
+    /// Whether a reader at this sequence has yet to read changes from the backup. They have aged while nobody could read them.
+    pub fn has_backlog_after(&self, sequence: Sequence) -> bool {
+        sequence < self.sequence
+    }
+}
