@@ -165,6 +165,11 @@ impl LineageMark {
             }
     }
 
+    /// Whether an earlier mark of its store is too old for [`Self::follows`] to recognise.
+    pub fn has_forgotten(&self, earlier: &LineageMark) -> bool {
+        earlier.nonce == self.nonce && self.count().saturating_sub(earlier.count()) >= TOKENS_MAX as u64
+    }
+
     /// The row that stores it.
     pub fn row(&self) -> (String, Option<Bytes>) {
         (RowName::LineageMark.to_string(), Some(Row::LineageMark(self.clone()).encode()))

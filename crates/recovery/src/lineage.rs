@@ -114,7 +114,8 @@ impl Lineage {
                 true => {
                     own.contains(&*other.name)
                         || other.mark.is_none()
-                        || (other.origin != Origin::Live && (other.follows(self) || other.name < oldest.name))
+                        || (other.origin != Origin::Live
+                            && (other.follows(self) || oldest.has_forgotten(other)))
                 }
                 // A restored store succeeds its original, unless that has a later backup than the one that was restored.
                 false => {
@@ -153,6 +154,10 @@ impl Lineage {
 
     fn branched_before(&self, other: &Lineage) -> bool {
         self.mark.as_ref().zip(other.mark.as_ref()).is_some_and(|(own, other)| own.branched_before(other))
+    }
+
+    fn has_forgotten(&self, other: &Lineage) -> bool {
+        self.mark.as_ref().zip(other.mark.as_ref()).is_some_and(|(own, other)| own.has_forgotten(other))
     }
 
     fn is_restored(&self) -> bool {
@@ -264,9 +269,11 @@ mod tests {
             [["2"], ["1"]]
         );
         assert!(
-            verdict(&[&shared, &best, &regular]).ends_with("| 2"),
+            verdict(&[&behind, &best, &regular]).ends_with("| 2"),
             "a salvage is a rival of the other copy's backup"
         );
+        let of_files = next(&shared, 3, 7);
+        assert_eq!(verdict(&[&shared, &best, &of_files]), "3 | 2", "also of a copy's first backup");
         assert_eq!(twins(&behind, &[]), "");
         assert_eq!(twins(&behind, &[&with(&clone, salvaged, &[(0, 3)])]), "3");
         assert_eq!(twins(&behind, &[&regular]), "3", "the other copy went on");
