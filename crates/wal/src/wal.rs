@@ -205,7 +205,7 @@ impl Wal {
         self.shared.missing_spares.load(Ordering::Relaxed) > 0
     }
 
-    /// What the log's disk had left when the log last looked, which it does with every batch and every second.
+    /// What the log's disk had left when the log last looked, which it does every second, and more often while it writes.
     pub fn disk_free_bytes(&self) -> u64 {
         self.shared.disk_free_bytes.load(Ordering::Relaxed)
     }

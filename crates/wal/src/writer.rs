@@ -25,6 +25,10 @@ use tokio::time::{Instant, timeout};
 /// How often an idle writer looks at the disk's space, and tries again to make a spare segment that is missing.
 const REFILL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How often a busy writer asks for the disk's space, which takes two system calls. Below [`AMPLE_BYTES`] it asks after every batch.
+const SPACE_INTERVAL: Duration = Duration::from_millis(10);
+const AMPLE_BYTES: u64 = 1 << 30;
+
 /// A buffer that grew beyond this for a large batch is given back after it.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
 
@@ -36,6 +40,8 @@ pub(crate) struct Writer {
     synced: SyncedEnd,
     next_frame: u64,
     frame: Batch,
+    /// Until when a batch need not ask for the disk's space.
+    space_known_until: Instant,
 }
 
 /// The frame that is being gathered.
@@ -76,7 +82,9 @@ impl Writer {
         synced: SyncedEnd,
         next_frame: u64,
     ) -> Writer {
-        let writer = Writer { shared, stream, pool, active, synced, next_frame, frame: Batch::default() };
+        let (frame, space_known_until) = (Batch::default(), Instant::now());
+        let mut writer =
+            Writer { shared, stream, pool, active, synced, next_frame, frame, space_known_until };
         writer.publish_space();
         writer.publish_missing_spares();
         writer
@@ -337,12 +345,17 @@ impl Writer {
         self.shared.missing_spares.store(self.pool.missing(), Ordering::Relaxed);
     }
 
-    fn publish_space(&self) {
+    fn publish_space(&mut self) {
         let free = self.active.free_bytes() + self.pool.free_bytes();
         self.shared.free_bytes.store(free, Ordering::Relaxed);
         let segments = u32::try_from(self.shared.lock().files.len()).unwrap_or(u32::MAX);
         esker_metric::node_gauge(telemetry::SEGMENTS, &self.shared.dir, []).set(f64::from(segments));
-        self.shared.disk_free_bytes.store(self.pool.disk_free_bytes(), Ordering::Relaxed);
+        let now = Instant::now();
+        if now >= self.space_known_until {
+            let left = self.pool.disk_free_bytes();
+            self.shared.disk_free_bytes.store(left, Ordering::Relaxed);
+            self.space_known_until = if left < AMPLE_BYTES { now } else { now + SPACE_INTERVAL };
+        }
     }
 
     /// Ends a clean shutdown with an empty frame, which says that everything before it was synced: damage to the

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::Fatal;
 use tokio::sync::watch;
 
@@ -13,12 +15,16 @@ const DIVERGED: &str = "this node has acknowledged writes that the cluster's lea
 
 /// Watches a replica until it stops, and reports the failure unless it was asked to stop.
 pub(super) async fn follow(group: Arc<Group>, failure: watch::Sender<Option<String>>) {
-    let mut observer = group.observe();
+    let (mut observer, mut server) = (group.observe(), group.raft().server_metrics());
     let (id, diverged) = (group.id(), group.lost_entries().diverged.clone());
     // The sender of the metrics lives in openraft's core, so holding the group here would keep nothing alive but
     // itself; still, a stopped node should drop its rows at once.
     drop(group);
-    let stopped = observer.wait(|metrics| metrics.running_state.clone().err());
+    let stopped = async {
+        // All metrics change several times with each command, and would wake this task on Raft's thread.
+        while server.borrow_and_update().state != ServerState::Shutdown && server.changed().await.is_ok() {}
+        observer.wait(|metrics| metrics.running_state.clone().err()).await
+    };
     let Some(stopped) = diverged.run_until_cancelled(stopped).await else {
         tracing::error!(group = id.0, "{DIVERGED}");
         failure.send_replace(Some(format!("group {}: {DIVERGED}", id.0)));
