@@ -5,6 +5,7 @@
 use crate::batch::api::BatchFamily;
 use crate::cluster_jobs::ClusterFamily;
 use crate::deliveries::Deliveries;
+use crate::job::S3Future;
 use crate::mirrors::{self, Mirrors};
 use crate::request::{Family, Filter, Steer, bucket_name, flag, no_such_job, required, split_id, visible};
 use crate::stored::StoredJobs;
@@ -20,7 +21,6 @@ use esker_objects::observer::audited;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
-use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// Starts, lists and steers jobs for users.
@@ -52,7 +52,7 @@ impl JobApi for UserJobs {
         call: Call,
         given: &'a Query,
         body: &'a [u8],
-    ) -> BoxFuture<'a, Result<String, S3Error>> {
+    ) -> S3Future<'a, String> {
         let context = targets::Context { objects: &self.objects, deliveries: &self.deliveries };
         match call.row().area {
             Area::Targets => Box::pin(targets::answer(context, call, given, body)),
@@ -61,11 +61,7 @@ impl JobApi for UserJobs {
         }
     }
 
-    fn check_destination<'a>(
-        &'a self,
-        target: &'a str,
-        bucket: &'a BucketName,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn check_destination<'a>(&'a self, target: &'a str, bucket: &'a BucketName) -> S3Future<'a, ()> {
         Box::pin(self.deliveries.check_store(target, Some(bucket)))
     }
 }

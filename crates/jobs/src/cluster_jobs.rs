@@ -1,5 +1,6 @@
 //! The cluster's own jobs in the list of all. They never end and have no rows; whoever may see the status sees them.
 
+use crate::job::S3Future;
 use crate::request::{Family, Filter, Steer, visible};
 use esker_access::Action;
 use esker_client::api::jobs::{Job, JobPage, JobStatus, LIFECYCLE, SNAPSHOTS};
@@ -16,7 +17,6 @@ use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, FormatLevel, GroupId};
-use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// Background erasure coding, which each storage node does for its own replicas.
@@ -46,11 +46,7 @@ const LEADER_KINDS: [&str; 14] = [
 pub(crate) struct ClusterFamily(pub(crate) Arc<Objects>);
 
 impl Family for ClusterFamily {
-    fn list<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        filter: &'a Filter,
-    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+    fn list<'a>(&'a self, sender: &'a Sender<'a>, filter: &'a Filter) -> S3Future<'a, JobPage> {
         Box::pin(async move {
             let objects = &*self.0;
             if filter.bucket.is_some() || visible(sender.may_operate(Action::GetStatus))?.is_none() {
@@ -87,12 +83,7 @@ impl Family for ClusterFamily {
     }
 
     /// Only coding can be paused: the others keep data safe, or free its space.
-    fn steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn steer<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             let objects = &*self.0;
             let refusal = match (id, steer) {

@@ -11,6 +11,9 @@ use futures::future::BoxFuture;
 use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
 
+/// What a trait's method returns if it fails with an S3 error.
+pub(crate) type S3Future<'a, T> = BoxFuture<'a, Result<T, S3Error>>;
+
 /// Work that a group's leader repeats for as long as it leads.
 ///
 /// A job may keep state from round to round, but only to save time: a new leader starts without it.

@@ -1,5 +1,6 @@
 //! What every kind needs to answer a request of the API: its parameters, and decisions about its sender.
 
+use crate::job::S3Future;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_objects::authorize::{Allowed, Sender};
 use esker_objects::observer::audited;
@@ -9,7 +10,6 @@ use esker_s3::request::{Operation, Request};
 use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
-use futures::future::BoxFuture;
 use http::HeaderMap;
 
 /// A change of a job's state.
@@ -32,30 +32,17 @@ pub(crate) struct Filter {
 /// Kinds of job that are kept in the same way. Each family decides who may see and steer its own.
 pub(crate) trait Family: Sync {
     /// The jobs that the sender may see.
-    fn list<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        filter: &'a Filter,
-    ) -> BoxFuture<'a, Result<JobPage, S3Error>>;
+    fn list<'a>(&'a self, sender: &'a Sender<'a>, filter: &'a Filter) -> S3Future<'a, JobPage>;
 
     /// A job, if the sender may see it.
-    fn show<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-    ) -> BoxFuture<'a, Result<Option<Job>, S3Error>> {
+    fn show<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str) -> S3Future<'a, Option<Job>> {
         Box::pin(async move {
             Ok(self.list(sender, &Filter::default()).await?.jobs.into_iter().find(|job| job.id == id))
         })
     }
 
     /// Changes the state of a job that the sender may see.
-    fn steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>>;
+    fn steer<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str, steer: Steer) -> S3Future<'a, ()>;
 }
 
 /// A job's kind, and its name within that. The ids of the cluster's own jobs have no kind.

@@ -1,6 +1,7 @@
 //! Batch jobs in the API for all jobs, with the permissions of ListJobs, DescribeJob and UpdateJobStatus.
 
 use super::KIND;
+use crate::job::S3Future;
 use crate::request::{Family, Filter, Steer, authorize, no_such_job, split_id, visible};
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_index::command::BatchChange;
@@ -15,7 +16,6 @@ use esker_s3::request::operation::{BatchCall, BatchJobs};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
-use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// Most unfinished jobs in a list, and most ended ones. ListJobs pages through all.
@@ -38,11 +38,7 @@ async fn own(
 pub(crate) struct BatchFamily(pub(crate) Arc<Objects>);
 
 impl Family for BatchFamily {
-    fn list<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        filter: &'a Filter,
-    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+    fn list<'a>(&'a self, sender: &'a Sender<'a>, filter: &'a Filter) -> S3Future<'a, JobPage> {
         Box::pin(async move {
             let objects = &*self.0;
             if filter.bucket.is_some() {
@@ -63,11 +59,7 @@ impl Family for BatchFamily {
         })
     }
 
-    fn show<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-    ) -> BoxFuture<'a, Result<Option<Job>, S3Error>> {
+    fn show<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str) -> S3Future<'a, Option<Job>> {
         Box::pin(async move {
             let (objects, name) = (&*self.0, split_id(id).1);
             let Some(job) = JobId::parse(name) else { return Ok(None) };
@@ -84,12 +76,7 @@ impl Family for BatchFamily {
         })
     }
 
-    fn steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn steer<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             let (objects, name) = (&*self.0, split_id(id).1);
             let job = JobId::parse(name).ok_or_else(no_such_job)?;

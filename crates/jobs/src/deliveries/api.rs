@@ -3,6 +3,7 @@
 use super::courier::Recipient as _;
 use super::messages::Composer;
 use super::{Deliveries, DeliveryId, replication};
+use crate::job::S3Future;
 use crate::request::{Family, Filter, Steer, no_such_job, visible};
 use crate::telemetry::DELIVERY_GAPS_TOTAL;
 use esker_access::Action;
@@ -18,7 +19,6 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Target;
 use esker_types::BucketName;
 use esker_types::FormatLevel;
-use futures::future::BoxFuture;
 
 impl Deliveries {
     async fn all(&self) -> Result<Vec<(DeliveryId, DeliveryStatus)>, S3Error> {
@@ -125,11 +125,7 @@ impl Deliveries {
 }
 
 impl Family for Deliveries {
-    fn list<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        filter: &'a Filter,
-    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+    fn list<'a>(&'a self, sender: &'a Sender<'a>, filter: &'a Filter) -> S3Future<'a, JobPage> {
         Box::pin(async move {
             let may_see =
                 sender.may_operate(Action::GetStatus).or_else(|_| sender.may_operate(Action::ManageTargets));
@@ -146,12 +142,7 @@ impl Family for Deliveries {
         })
     }
 
-    fn steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        job: &'a str,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn steer<'a>(&'a self, sender: &'a Sender<'a>, job: &'a str, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             sender.may_operate(Action::ManageTargets)?;
             let found = self.all().await?.into_iter().find(|(id, _)| id.to_string() == job);

@@ -2,6 +2,7 @@
 
 use super::Deliveries;
 use super::window::{Item, Subject};
+use crate::job::S3Future;
 use esker_index::command::{DeliveryChange, DeliveryReport};
 use esker_index::query::DeliveryPage;
 use esker_index::records::{ChangeRecord, DeliveryRecord, Position};
@@ -40,12 +41,12 @@ pub(crate) trait Courier: Send + Sync + 'static {
         &'a mut self,
         _objects: &'a Objects,
         _read: Sequence,
-    ) -> BoxFuture<'a, Result<Option<Steps<Self::Item>>, S3Error>> {
+    ) -> S3Future<'a, Option<Steps<Self::Item>>> {
         Box::pin(async move { Ok(None) })
     }
 
     /// Looks up the target.
-    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> BoxFuture<'a, Result<Self::Recipient, S3Error>>;
+    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> S3Future<'a, Self::Recipient>;
 
     /// Learns the first item that has failed.
     fn note_failure(&mut self, _item: &Self::Item) {}

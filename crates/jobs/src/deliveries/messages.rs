@@ -4,6 +4,7 @@ use super::Deliveries;
 use super::courier::Courier;
 use super::destination::Destination;
 use super::window::{Item, Subject};
+use crate::job::S3Future;
 use bytes::Bytes;
 use esker_index::query::DeliveryPage;
 use esker_index::records::{ChangeRecord, Position};
@@ -14,7 +15,6 @@ use esker_s3::notification::NotificationConfiguration;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Message;
 use esker_types::Timestamp;
-use futures::future::BoxFuture;
 
 /// Writes one delivery's messages.
 pub(crate) struct Composer {
@@ -98,7 +98,7 @@ impl Courier for Composer {
         Ok(messages)
     }
 
-    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> BoxFuture<'a, Result<Destination, S3Error>> {
+    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> S3Future<'a, Destination> {
         Box::pin(async move { all.destinations.find(&self.target_id).await })
     }
 }

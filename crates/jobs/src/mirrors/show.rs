@@ -1,6 +1,7 @@
 //! Mirrors as the APIs show them.
 
 use super::{Mirrors, warnings};
+use crate::job::S3Future;
 use crate::request::{Family, Filter, Steer, actions, bucket_name, split_id, visible};
 use esker_access::Action;
 use esker_client::api::Held;
@@ -16,7 +17,6 @@ use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::FormatLevel;
 use esker_types::{BucketName, Timestamp};
-use futures::future::BoxFuture;
 
 pub(super) fn job_id(bucket: &BucketName) -> String {
     format!("{MIRROR}:{bucket}")
@@ -87,11 +87,7 @@ impl Mirrors {
 }
 
 impl Family for Mirrors {
-    fn list<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        filter: &'a Filter,
-    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+    fn list<'a>(&'a self, sender: &'a Sender<'a>, filter: &'a Filter) -> S3Future<'a, JobPage> {
         Box::pin(async move {
             if visible(may_see(sender))?.is_none() {
                 return Ok(JobPage::default());
@@ -105,12 +101,7 @@ impl Family for Mirrors {
         })
     }
 
-    fn steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn steer<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             sender.may_operate(Action::ManageMirrors)?;
             if steer == Steer::Cancel {

@@ -1,7 +1,8 @@
 //! Stored jobs in the API for all jobs.
 
 use super::fillers::is_filler;
-use super::{CREATOR_BYTES_MAX, Parameters, Prepared, Stored, StoredJobs, kind_named, name};
+use super::{CREATOR_BYTES_MAX, Parameters, Prepared, Start, Stored, StoredJobs, kind_named, name};
+use crate::job::S3Future;
 use crate::request::{Family, Filter, Steer, actions, no_such_job, visible};
 use esker_access::Action;
 use esker_client::api::import::FINISH;
@@ -18,7 +19,6 @@ use esker_s3::request::query::Query;
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
-use futures::future::BoxFuture;
 
 /// How many of a group's places only operators can take.
 const RESERVED: usize = JobRecord::OWN_UNFINISHED_MAX;
@@ -40,7 +40,8 @@ impl StoredJobs {
         }
         // A key may have been activated through another gateway a moment ago.
         objects.identities.has_changed_since(objects.identities.latest().version()).await;
-        let Prepared { route, parameters, secret } = kind.prepare(self, sender, given, body).await?;
+        let start = Start { jobs: self, sender, given, body };
+        let Prepared { route, parameters, secret } = kind.prepare(start).await?;
         let (creator, group) = (sender.creator()?, route.map_or(GroupId::DIRECTORY, |route| route.group));
         let spec = JobSpec {
             kind: name.to_owned(),
@@ -49,7 +50,7 @@ impl StoredJobs {
             owner: creator.owner().to_owned(),
             creator: creator.encode(),
         };
-        let abandon = || kind.abandon(self, given, route);
+        let abandon = || kind.abandon(start, route);
         if spec.creator.len() > CREATOR_BYTES_MAX || spec.parameters.len() > kind.parameters_bytes_max() {
             abandon().await;
             let message = "The request is too large to store with a job. Shorten its User-Agent and Referer headers, or its parameters.";
@@ -122,11 +123,7 @@ impl StoredJobs {
 }
 
 impl Family for StoredJobs {
-    fn list<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        filter: &'a Filter,
-    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+    fn list<'a>(&'a self, sender: &'a Sender<'a>, filter: &'a Filter) -> S3Future<'a, JobPage> {
         Box::pin(async move {
             let (mut shown, now) = (Vec::new(), self.objects.now());
             let account = sender.caller.principal.account().map(|account| account.id.to_string());
@@ -153,11 +150,7 @@ impl Family for StoredJobs {
         })
     }
 
-    fn show<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-    ) -> BoxFuture<'a, Result<Option<Job>, S3Error>> {
+    fn show<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str) -> S3Future<'a, Option<Job>> {
         Box::pin(async move {
             let Some((group, record)) = self.get(id).await? else { return Ok(None) };
             may_see(sender, Stored::decode(group, record.clone()).ok().as_ref()).await?;
@@ -165,12 +158,7 @@ impl Family for StoredJobs {
         })
     }
 
-    fn steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn steer<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             let (group, record) = self.get(id).await?.ok_or_else(no_such_job)?;
             let job = record.id;

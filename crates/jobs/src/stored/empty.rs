@@ -11,7 +11,8 @@
 //! been opened meanwhile.
 
 use super::fillers::FILLING;
-use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
+use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
+use crate::job::S3Future;
 use crate::remover::{Remover, VersionRef};
 use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
 use esker_access::{Action, Operation as Row, Removal};
@@ -24,10 +25,8 @@ use esker_objects::route::Route;
 use esker_objects::walk::{List, Position, Walk};
 use esker_s3::request::Operation;
 use esker_s3::request::operation::AbortMultipartUpload;
-use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, MfaDelete, ObjectKey, Sequence};
-use futures::future::BoxFuture;
 use futures::future::join_all;
 use std::sync::Arc;
 
@@ -41,13 +40,7 @@ pub(super) struct Empty;
 type Failures = Vec<(String, String)>;
 
 impl Kind for Empty {
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        sender: &'a Sender<'a>,
-        given: &'a Query,
-        _body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+    fn prepare<'a>(&'a self, Start { jobs, sender, given, .. }: Start<'a>) -> S3Future<'a, Prepared> {
         Box::pin(async move {
             let objects = &*jobs.objects;
             let (bucket, prefix) =
@@ -95,7 +88,7 @@ impl Kind for Empty {
         })
     }
 
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> S3Future<'a, ()> {
         Box::pin(async move {
             if is_filling(job) && may_empty_filling(sender).is_ok() {
                 return Ok(());
@@ -104,12 +97,7 @@ impl Kind for Empty {
         })
     }
 
-    fn may_steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        job: &'a Stored,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_steer<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             if is_filling(job) {
                 return may_empty_filling(sender);
@@ -120,12 +108,7 @@ impl Kind for Empty {
         })
     }
 
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
         Box::pin(async move {
             let allowed = if is_filling(job) {
                 may_empty_filling(creator)?;

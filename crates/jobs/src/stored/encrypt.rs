@@ -1,24 +1,16 @@
 //! `encrypt`: encrypts a bucket's unencrypted versions in place.
 
-use super::{Kind, Prepared, Progress, Stored, StoredJobs};
+use super::{Kind, Prepared, Progress, Start, StepInput, Stored};
+use crate::job::S3Future;
 use crate::request::{bucket_name, required};
 use esker_access::Action;
 use esker_objects::authorize::Sender;
 use esker_objects::walk::{List, Position};
-use esker_s3::S3Error;
-use esker_s3::request::query::Query;
-use futures::future::BoxFuture;
 
 pub(super) struct Encrypt;
 
 impl Kind for Encrypt {
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        _sender: &'a Sender<'a>,
-        given: &'a Query,
-        _body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+    fn prepare<'a>(&'a self, Start { jobs, given, .. }: Start<'a>) -> S3Future<'a, Prepared> {
         Box::pin(async move {
             let objects = &*jobs.objects;
             objects.active_key().await?;
@@ -30,16 +22,11 @@ impl Kind for Encrypt {
         })
     }
 
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> S3Future<'a, ()> {
         Box::pin(async move { sender.may_operate(Action::EncryptBucket) })
     }
 
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
         Box::pin(async move {
             creator.may_operate(Action::EncryptBucket)?;
             let position =

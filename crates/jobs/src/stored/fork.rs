@@ -3,7 +3,8 @@
 //! Each key is decided like a copy of its version by the job's creator. The job for snapshots removes a fork whose job was
 //! cancelled, was never started, or has been paused for a day.
 
-use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
+use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
+use crate::job::S3Future;
 use crate::request::{Steer, authorize_prefix, bucket_name, may_create, required};
 use esker_index::command::{
     CommandBody, FinishFilling, Guard, Origin, SealBucket, ShareVersions, SharedVersion, StartFork, StepEnd,
@@ -42,13 +43,7 @@ const DENIED: &str = "the fork's creator may not copy it";
 pub(super) struct Fork;
 
 impl Kind for Fork {
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        sender: &'a Sender<'a>,
-        given: &'a Query,
-        _body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+    fn prepare<'a>(&'a self, Start { jobs, sender, given, .. }: Start<'a>) -> S3Future<'a, Prepared> {
         Box::pin(async move {
             let (objects, request) = (&*jobs.objects, ForkRequest::parse(given)?);
             let (reader, writer) = (
@@ -95,8 +90,7 @@ impl Kind for Fork {
 
     fn abandon<'a>(
         &'a self,
-        jobs: &'a StoredJobs,
-        given: &'a Query,
+        Start { jobs, given, .. }: Start<'a>,
         route: Option<Route>,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
@@ -106,7 +100,7 @@ impl Kind for Fork {
         })
     }
 
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> S3Future<'a, ()> {
         Box::pin(
             async move { if is_creator(sender, job) { Ok(()) } else { admit(sender, job).await.map(drop) } },
         )
@@ -114,12 +108,7 @@ impl Kind for Fork {
 
     /// The source's owners may end a fork that holds its versions. A creator who has lost access to the source may only cancel,
     /// since any other change would prolong that hold.
-    fn may_steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        job: &'a Stored,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_steer<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             match (is_creator(sender, job), steer) {
                 (true, Steer::Cancel) => Ok(()),
@@ -129,12 +118,7 @@ impl Kind for Fork {
         })
     }
 
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
         Box::pin(async move {
             let name = bucket_name(job.parameter("bucket"))?;
             let step = Filling {

@@ -1,7 +1,8 @@
 //! `import-copy`, `import-verify` and `import-finish` (import 1–3). Their steps are in `crate::import`.
 
-use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
+use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
 use crate::import::{self, Goal, ImportSource, StepContext};
+use crate::job::S3Future;
 use crate::request::{Steer, bucket_name, required};
 use esker_access::Action;
 use esker_client::api::import::ImportRequest;
@@ -9,10 +10,8 @@ use esker_index::command::{CommandBody, Guard};
 use esker_objects::authorize::Sender;
 use esker_objects::fill::Filler;
 use esker_objects::observer::audited;
-use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, GroupId};
-use futures::future::BoxFuture;
 use std::sync::atomic::Ordering;
 
 /// The request, without the source's keys.
@@ -24,13 +23,7 @@ const PARAMETERS_BYTES_MAX: usize = 15 * 1024;
 pub(super) struct Import(pub(super) Goal);
 
 impl Kind for Import {
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        _sender: &'a Sender<'a>,
-        given: &'a Query,
-        body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+    fn prepare<'a>(&'a self, Start { jobs, given, body, .. }: Start<'a>) -> S3Future<'a, Prepared> {
         Box::pin(async move {
             let (objects, bucket) = (&*jobs.objects, bucket_name(required(given, "bucket")?)?);
             let request = import::parse_request(body, self.0)?;
@@ -63,16 +56,11 @@ impl Kind for Import {
         PARAMETERS_BYTES_MAX
     }
 
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> S3Future<'a, ()> {
         Box::pin(async move { sender.may_operate(Action::Import) })
     }
 
-    fn may_steer<'a>(
-        &'a self,
-        _sender: &'a Sender<'a>,
-        _job: &'a Stored,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_steer<'a>(&'a self, _sender: &'a Sender<'a>, _job: &'a Stored, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             if self.0 == Goal::Finish && steer == Steer::Resume {
                 let message = "The source may have changed during the pause. Repeat `esker import finish`.";
@@ -82,12 +70,7 @@ impl Kind for Import {
         })
     }
 
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
         Box::pin(async move {
             creator.may_operate(Action::Import)?;
             let proposed_before = jobs.proposed.load(Ordering::Relaxed);

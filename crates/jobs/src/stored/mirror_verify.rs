@@ -3,7 +3,8 @@
 //! Neither side stops for it. Each page of the source is compared once the mirror has reached that page's position, and the
 //! versions that the mirror has changed beyond it are left out.
 
-use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
+use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored};
+use crate::job::S3Future;
 use crate::mirrors::link_of;
 use crate::request::{bucket_name, flag, required};
 use esker_access::Action;
@@ -18,10 +19,8 @@ use esker_objects::authorize::Sender;
 use esker_objects::mirror::exchange::Question;
 use esker_objects::refusal::{mirror_filling, refused};
 use esker_objects::route::{BucketRef, Route};
-use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{ObjectKey, Sequence, VersionId};
-use futures::future::BoxFuture;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -39,13 +38,7 @@ type Versions = BTreeMap<Place, MirroredVersion>;
 pub(super) struct MirrorVerify;
 
 impl Kind for MirrorVerify {
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        _sender: &'a Sender<'a>,
-        given: &'a Query,
-        _body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+    fn prepare<'a>(&'a self, Start { jobs, given, .. }: Start<'a>) -> S3Future<'a, Prepared> {
         Box::pin(async move {
             let bucket = bucket_name(required(given, "bucket")?)?;
             let route = jobs.objects.fresh_route(&bucket).await?;
@@ -64,16 +57,11 @@ impl Kind for MirrorVerify {
         })
     }
 
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> S3Future<'a, ()> {
         Box::pin(async move { sender.may_operate(Action::ManageMirrors) })
     }
 
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
         Box::pin(async move {
             creator.may_operate(Action::ManageMirrors)?;
             let (objects, route, name) =

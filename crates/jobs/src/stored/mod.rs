@@ -12,7 +12,7 @@ mod rewrap;
 mod verify;
 
 use crate::import::{Goal, ImportSource, Sources};
-use crate::job::{Found, SharedKind, Step, StepError, shorten};
+use crate::job::{Found, S3Future, SharedKind, Step, StepError, shorten};
 use crate::mirrors::Mirrors;
 use crate::remover::Remover;
 use crate::request::{Steer, bucket_name};
@@ -69,21 +69,10 @@ pub(crate) type Parameters = BTreeMap<String, String>;
 /// A kind of stored job.
 pub(crate) trait Kind: Sync {
     /// Checks a request to start a job, and authorizes what its row in the API's table leaves to the handler.
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        sender: &'a Sender<'a>,
-        given: &'a Query,
-        body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>>;
+    fn prepare<'a>(&'a self, start: Start<'a>) -> S3Future<'a, Prepared>;
 
     /// Takes back what [`Kind::prepare`] has set up, after the job was refused.
-    fn abandon<'a>(
-        &'a self,
-        _jobs: &'a StoredJobs,
-        _given: &'a Query,
-        _route: Option<Route>,
-    ) -> BoxFuture<'a, ()> {
+    fn abandon<'a>(&'a self, _start: Start<'a>, _route: Option<Route>) -> BoxFuture<'a, ()> {
         Box::pin(async move {})
     }
 
@@ -93,25 +82,31 @@ pub(crate) trait Kind: Sync {
     }
 
     /// Refuses a sender who may not see the job.
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>>;
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored) -> S3Future<'a, ()>;
 
     /// Refuses a sender who may see the job, but not do this to it. Resuming needs what starting needs.
-    fn may_steer<'a>(
-        &'a self,
-        _sender: &'a Sender<'a>,
-        _job: &'a Stored,
-        _steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_steer<'a>(&'a self, _sender: &'a Sender<'a>, _job: &'a Stored, _steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move { Ok(()) })
     }
 
     /// Takes the step at the job's cursor, with the permissions that its creator has now.
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>>;
+    fn step<'a>(&'a self, input: StepInput<'a>) -> S3Future<'a, Progress>;
+}
+
+/// A request to start a job.
+#[derive(Clone, Copy)]
+pub(crate) struct Start<'a> {
+    jobs: &'a StoredJobs,
+    sender: &'a Sender<'a>,
+    given: &'a Query,
+    body: &'a [u8],
+}
+
+/// What a kind's step works with.
+pub(crate) struct StepInput<'a> {
+    jobs: &'a StoredJobs,
+    creator: &'a Sender<'a>,
+    job: &'a Stored,
 }
 
 /// What a new job's row gets from its kind.
@@ -353,7 +348,7 @@ impl SharedKind for StoredJobs {
                     }
                     error
                 })?;
-                job.kind.step(self, &delegate.sender(), job).await?
+                job.kind.step(StepInput { jobs: self, creator: &delegate.sender(), job }).await?
             };
             let is_last = end.next.is_none();
             self.end_step(job, last, end).await?;

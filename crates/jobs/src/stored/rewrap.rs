@@ -1,23 +1,15 @@
 //! `rewrap`: seals the data keys of all buckets with the active key.
 
-use super::{Kind, Prepared, Progress, Stored, StoredJobs};
+use super::{Kind, Prepared, Progress, Start, StepInput, Stored};
+use crate::job::S3Future;
 use esker_access::Action;
 use esker_index::command::ChangeJob;
 use esker_objects::authorize::Sender;
-use esker_s3::S3Error;
-use esker_s3::request::query::Query;
-use futures::future::BoxFuture;
 
 pub(super) struct Rewrap;
 
 impl Kind for Rewrap {
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        _sender: &'a Sender<'a>,
-        given: &'a Query,
-        _body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+    fn prepare<'a>(&'a self, Start { jobs, given, .. }: Start<'a>) -> S3Future<'a, Prepared> {
         Box::pin(async move {
             let objects = &*jobs.objects;
             let from = given.get("from");
@@ -26,16 +18,11 @@ impl Kind for Rewrap {
         })
     }
 
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> S3Future<'a, ()> {
         Box::pin(async move { sender.may_operate(Action::RewrapEnvelopes) })
     }
 
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
         Box::pin(async move {
             creator.may_operate(Action::RewrapEnvelopes)?;
             let from = job.parameters.get("from").map(String::as_str);

@@ -1,7 +1,8 @@
 //! `verify`: reads all shards of the versions in one bucket or in all. It counts stripes, and lists the versions that had
 //! damage as its failures.
 
-use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
+use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored};
+use crate::job::S3Future;
 use crate::request::bucket_name;
 use esker_access::Action;
 use esker_client::api::cluster::erasure::REPAIRED;
@@ -11,9 +12,7 @@ use esker_objects::authorize::Sender;
 use esker_objects::route::Route;
 use esker_objects::walk::{List, Position, Walk};
 use esker_rpc::StripeCondition;
-use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
-use futures::future::BoxFuture;
 
 const VERSIONS_PER_STEP: usize = 100;
 /// A step that fails is repeated and forgets what it has repaired, so it ends with the version that reaches this size.
@@ -30,13 +29,7 @@ struct Page {
 }
 
 impl Kind for Verify {
-    fn prepare<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        _sender: &'a Sender<'a>,
-        given: &'a Query,
-        _body: &'a [u8],
-    ) -> BoxFuture<'a, Result<Prepared, S3Error>> {
+    fn prepare<'a>(&'a self, Start { jobs, given, .. }: Start<'a>) -> S3Future<'a, Prepared> {
         Box::pin(async move {
             let objects = &*jobs.objects;
             let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
@@ -50,16 +43,11 @@ impl Kind for Verify {
     }
 
     // It names keys of all accounts, which the rights to see the status and change settings don't cover.
-    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _job: &'a Stored) -> S3Future<'a, ()> {
         Box::pin(async move { sender.may_operate(Action::VerifyData) })
     }
 
-    fn step<'a>(
-        &'a self,
-        jobs: &'a StoredJobs,
-        creator: &'a Sender<'a>,
-        job: &'a Stored,
-    ) -> BoxFuture<'a, Result<Progress, S3Error>> {
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
         Box::pin(async move {
             creator.may_operate(Action::VerifyData)?;
             let objects = &*jobs.objects;

@@ -1,6 +1,7 @@
 //! Undo jobs in the API for all jobs, with the permissions of `?esker-jobs`.
 
 use super::KIND;
+use crate::job::S3Future;
 use crate::request::{
     Family, Filter, Steer, actions, authorize, authorize_prefix, no_such_job, split_id, visible,
 };
@@ -16,7 +17,6 @@ use esker_s3::request::operation::ListBuckets;
 use esker_s3::times::format_iso8601;
 use esker_types::{BucketName, FormatLevel};
 use futures::TryStreamExt as _;
-use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use std::sync::Arc;
 
@@ -27,11 +27,7 @@ const BUCKETS_PER_PAGE: usize = 50;
 pub(crate) struct UndoFamily(pub(crate) Arc<Objects>);
 
 impl Family for UndoFamily {
-    fn list<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        filter: &'a Filter,
-    ) -> BoxFuture<'a, Result<JobPage, S3Error>> {
+    fn list<'a>(&'a self, sender: &'a Sender<'a>, filter: &'a Filter) -> S3Future<'a, JobPage> {
         Box::pin(async move {
             let objects = &*self.0;
             let buckets = match &filter.bucket {
@@ -54,11 +50,7 @@ impl Family for UndoFamily {
         })
     }
 
-    fn show<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-    ) -> BoxFuture<'a, Result<Option<Job>, S3Error>> {
+    fn show<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str) -> S3Future<'a, Option<Job>> {
         Box::pin(async move {
             let (objects, name) = (&*self.0, split_id(id).1);
             let found = find(objects, sender, name).await?;
@@ -66,12 +58,7 @@ impl Family for UndoFamily {
         })
     }
 
-    fn steer<'a>(
-        &'a self,
-        sender: &'a Sender<'a>,
-        id: &'a str,
-        steer: Steer,
-    ) -> BoxFuture<'a, Result<(), S3Error>> {
+    fn steer<'a>(&'a self, sender: &'a Sender<'a>, id: &'a str, steer: Steer) -> S3Future<'a, ()> {
         Box::pin(async move {
             let (objects, name) = (&*self.0, split_id(id).1);
             let (allowed, route, job) = find(objects, sender, name).await?.ok_or_else(no_such_job)?;

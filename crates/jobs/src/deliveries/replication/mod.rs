@@ -12,7 +12,7 @@ pub(super) use upload::Room;
 use super::courier::{Courier, Steps};
 use super::window::Item;
 use super::{Deliveries, DeliveryId};
-use crate::job::StepError;
+use crate::job::{S3Future, StepError};
 use copy::{Copier, Notes};
 use esker_index::command::{CopyReport, DeliveryChange, DeliveryReport, ScanStep};
 use esker_index::query::{DeliveryPage, GetBucketSetting, GetRestored};
@@ -28,7 +28,6 @@ use esker_objects::route::Route;
 use esker_objects::walk::{self, List, Walk};
 use esker_s3::S3Error;
 use esker_types::{FormatLevel, ObjectKey, Sequence, VersionId};
-use futures::future::BoxFuture;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -195,11 +194,7 @@ impl Courier for Replicator {
         Ok(Vec::from_iter(self.job.task(&version.key, version.sequence, work, self.skipped)))
     }
 
-    fn scan<'a>(
-        &'a mut self,
-        objects: &'a Objects,
-        read: Sequence,
-    ) -> BoxFuture<'a, Result<Option<Steps<Task>>, S3Error>> {
+    fn scan<'a>(&'a mut self, objects: &'a Objects, read: Sequence) -> S3Future<'a, Option<Steps<Task>>> {
         Box::pin(async move {
             if self.scan.is_none() {
                 self.scan = self.due_scan(objects);
@@ -234,7 +229,7 @@ impl Courier for Replicator {
         self.stuck = self.job.notes.stuck_at(&task.key);
     }
 
-    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> BoxFuture<'a, Result<Copier, S3Error>> {
+    fn recipient<'a>(&'a mut self, all: &'a Deliveries) -> S3Future<'a, Copier> {
         Box::pin(async move {
             let target = find(&all.objects, DeliveryRecord::split_name(&self.job.id.target).0).await?;
             if let Some((_, copier)) = self.copier.as_ref().filter(|(known, _)| *known == target) {
