@@ -11,7 +11,7 @@
 //! been opened meanwhile.
 
 use super::fillers::FILLING;
-use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
+use super::{Kind, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
 use crate::job::S3Future;
 use crate::remover::{Remover, VersionRef};
 use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
@@ -80,11 +80,8 @@ impl Kind for Empty {
                 ("prefix", prefix.to_owned()),
                 ("sequence", summary.sequence.0.to_string()),
             ];
-            let mut parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
-            if is_filling {
-                parameters.insert(FILLING.to_owned(), "true".to_owned());
-            }
-            Ok(Prepared::new(Some(route), parameters))
+            let filling = is_filling.then(|| (FILLING, "true".to_owned()));
+            Ok(Prepared::new(Some(route), parameters.into_iter().chain(filling)))
         })
     }
 

@@ -15,10 +15,7 @@ impl Kind for Encrypt {
             let objects = &*jobs.objects;
             objects.active_key().await?;
             let bucket = bucket_name(required(given, "bucket")?)?;
-            Ok(Prepared::new(
-                Some(objects.fresh_route(&bucket).await?),
-                [("bucket".to_owned(), bucket.to_string())].into(),
-            ))
+            Ok(Prepared::new(Some(objects.fresh_route(&bucket).await?), [("bucket", bucket.to_string())]))
         })
     }
 

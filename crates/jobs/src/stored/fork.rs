@@ -3,7 +3,7 @@
 //! Each key is decided like a copy of its version by the job's creator. The job for snapshots removes a fork whose job was
 //! cancelled, was never started, or has been paused for a day.
 
-use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
+use super::{Kind, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
 use crate::job::S3Future;
 use crate::request::{Steer, authorize_prefix, bucket_name, may_create, required};
 use esker_index::command::{
@@ -83,7 +83,6 @@ impl Kind for Fork {
                 ("incomplete", request.accepts_incomplete.to_string()),
                 (SOURCE, source.id.0.to_string()),
             ];
-            let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
             Ok(Prepared::new(Some(route), parameters))
         })
     }

@@ -3,7 +3,7 @@
 //! Neither side stops for it. Each page of the source is compared once the mirror has reached that page's position, and the
 //! versions that the mirror has changed beyond it are left out.
 
-use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored};
+use super::{Kind, Prepared, Progress, Start, StepInput, Stored};
 use crate::job::S3Future;
 use crate::mirrors::link_of;
 use crate::request::{bucket_name, flag, required};
@@ -52,7 +52,6 @@ impl Kind for MirrorVerify {
                 return Err(S3Error::message(ErrorCode::InvalidBucketState, message));
             }
             let parameters = [("bucket", bucket.to_string()), ("data", flag(given, "data")?.to_string())];
-            let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
             Ok(Prepared::new(Some(route), parameters))
         })
     }

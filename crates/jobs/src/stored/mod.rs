@@ -119,7 +119,8 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    fn new(route: Option<Route>, parameters: Parameters) -> Prepared {
+    fn new(route: Option<Route>, parameters: impl IntoIterator<Item = (&'static str, String)>) -> Prepared {
+        let parameters = parameters.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         Prepared { route, parameters, secret: None }
     }
 }

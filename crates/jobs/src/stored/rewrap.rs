@@ -14,7 +14,7 @@ impl Kind for Rewrap {
             let objects = &*jobs.objects;
             let from = given.get("from");
             objects.rewrap_target(from).await?;
-            Ok(Prepared::new(None, from.map(|key| ("from".to_owned(), key.to_owned())).into_iter().collect()))
+            Ok(Prepared::new(None, from.map(|key| ("from", key.to_owned()))))
         })
     }
 

@@ -1,7 +1,7 @@
 //! `verify`: reads all shards of the versions in one bucket or in all. It counts stripes, and lists the versions that had
 //! damage as its failures.
 
-use super::{Kind, Parameters, Prepared, Progress, Start, StepInput, Stored};
+use super::{Kind, Prepared, Progress, Start, StepInput, Stored};
 use crate::job::S3Future;
 use crate::request::bucket_name;
 use esker_access::Action;
@@ -33,12 +33,9 @@ impl Kind for Verify {
         Box::pin(async move {
             let objects = &*jobs.objects;
             let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
-                return Ok(Prepared::new(None, Parameters::new()));
+                return Ok(Prepared::new(None, []));
             };
-            Ok(Prepared::new(
-                Some(objects.fresh_route(&bucket).await?),
-                [("bucket".to_owned(), bucket.to_string())].into(),
-            ))
+            Ok(Prepared::new(Some(objects.fresh_route(&bucket).await?), [("bucket", bucket.to_string())]))
         })
     }
 
