@@ -48,14 +48,6 @@ impl AccountQuotas {
 }
 
 impl LeaderJob for AccountQuotas {
-    fn name(&self) -> &'static str {
-        "account-quotas"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(INTERVAL)
     }

@@ -40,14 +40,6 @@ pub(crate) struct DepartedNodes {
 }
 
 impl LeaderJob for DepartedNodes {
-    fn name(&self) -> &'static str {
-        "departed-nodes"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::TopologyChange { at_most: self.settings.topology_interval }
     }

@@ -59,14 +59,6 @@ enum Health {
 }
 
 impl LeaderJob for Feeds {
-    fn name(&self) -> &'static str {
-        "feeds"
-    }
-
-    fn group(&self) -> GroupId {
-        self.group
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(if self.is_behind { Duration::ZERO } else { self.timing.interval })
     }

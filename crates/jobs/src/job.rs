@@ -18,12 +18,6 @@ pub(crate) type S3Future<'a, T> = BoxFuture<'a, Result<T, S3Error>>;
 ///
 /// A job may keep state from round to round, but only to save time: a new leader starts without it.
 pub(crate) trait LeaderJob: Send + 'static {
-    /// Its kind, in logs and metrics.
-    fn name(&self) -> &'static str;
-
-    /// The group whose leader does the work.
-    fn group(&self) -> GroupId;
-
     /// How long to wait after a round in this topology.
     fn pause(&self, view: &ClusterView) -> Pause;
 
@@ -32,6 +26,20 @@ pub(crate) trait LeaderJob: Send + 'static {
 
     /// Called instead of a round while another node leads.
     fn stand_by(&mut self) {}
+}
+
+/// Jobs for the leader of one group.
+pub(crate) struct LeaderJobs {
+    /// The group whose leader does the work.
+    pub(crate) group: GroupId,
+    /// Each with its kind, in logs and metrics.
+    pub(crate) jobs: Vec<(&'static str, Box<dyn LeaderJob>)>,
+}
+
+impl LeaderJobs {
+    pub(crate) fn add(&mut self, kind: &'static str, job: impl LeaderJob) {
+        self.jobs.push((kind, Box::new(job)));
+    }
 }
 
 /// When the next round begins.

@@ -20,14 +20,6 @@ pub(crate) struct LostNodes {
 }
 
 impl LeaderJob for LostNodes {
-    fn name(&self) -> &'static str {
-        "lost-nodes"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::TopologyChange { at_most: self.settings.topology_interval }
     }

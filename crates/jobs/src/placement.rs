@@ -29,14 +29,6 @@ pub(crate) struct Placement {
 }
 
 impl LeaderJob for Placement {
-    fn name(&self) -> &'static str {
-        "placement"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, view: &ClusterView) -> Pause {
         let interval = self.settings.topology_interval;
         let is_placed = view.group_count().is_some();

@@ -24,14 +24,6 @@ pub(crate) struct Queues {
 }
 
 impl LeaderJob for Queues {
-    fn name(&self) -> &'static str {
-        "queues"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(if self.is_behind { Duration::ZERO } else { self.interval })
     }
@@ -39,7 +31,7 @@ impl LeaderJob for Queues {
     fn round<'a>(&'a mut self, _view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
         Box::pin(async move {
             self.is_behind = false;
-            if self.proposer.level(self.group()) < FormatLevel::Five {
+            if self.proposer.level(GroupId::DIRECTORY) < FormatLevel::Five {
                 return Ok(());
             }
             let (mut due, deadline) = (self.survey().await?, Instant::now() + self.interval);
@@ -47,7 +39,7 @@ impl LeaderJob for Queues {
             while Instant::now() < deadline
                 && let Some(command) = due.pop_front()
             {
-                match self.proposer.propose(self.group(), command.clone()).await? {
+                match self.proposer.propose(GroupId::DIRECTORY, command.clone()).await? {
                     Ok(Done::Step(Step::More)) => due.push_back(command),
                     Ok(_) | Err(Refusal::NoSuchTarget) => {}
                     Err(refusal) => return Err(refusal.into()),
@@ -73,7 +65,8 @@ impl Queues {
     async fn survey(&mut self) -> Result<VecDeque<CommandBody>, Interrupted> {
         let (mut due, mut messages, mut next) = (VecDeque::new(), 0, Some(String::new()));
         while let Some(after) = next {
-            let page = self.proposer.ask(self.group(), ListTargets { prefix: String::new(), after }).await?;
+            let page =
+                self.proposer.ask(GroupId::DIRECTORY, ListTargets { prefix: String::new(), after }).await?;
             next = page.get(ListTargets::PAGE_MAX - 1).map(|(last, _)| last.clone());
             for (target, queue) in page.into_iter().filter_map(|(id, record)| Some((id, record.queue()?))) {
                 messages += queue.messages;
@@ -83,7 +76,7 @@ impl Queues {
             }
         }
         self.show(messages);
-        if self.proposer.ask(self.group(), HasDroppedQueues).await? {
+        if self.proposer.ask(GroupId::DIRECTORY, HasDroppedQueues).await? {
             due.push_back(SweepQueues.into());
         }
         Ok(due)

@@ -43,14 +43,6 @@ struct Survey {
 }
 
 impl LeaderJob for Snapshots {
-    fn name(&self) -> &'static str {
-        "snapshots"
-    }
-
-    fn group(&self) -> GroupId {
-        self.group
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(if self.is_behind { Duration::ZERO } else { self.interval })
     }

@@ -11,7 +11,7 @@ use crate::feeds::Feeds;
 use crate::garbage::Garbage;
 use crate::groups::GroupUpkeep;
 use crate::import::Sources;
-use crate::job::LeaderJob;
+use crate::job::LeaderJobs;
 use crate::lifecycle::{Lifecycle, Steps};
 use crate::lost_nodes::LostNodes;
 use crate::mirrors::Mirrors;
@@ -113,74 +113,77 @@ impl Jobs {
         let jobs = Jobs::new(stop);
         let (components, settings) = (components.clone(), Arc::new(settings));
         let (proposer, views) = (components.proposer.clone(), components.views.clone());
-        for job in of_cluster(&components, &settings).into_iter().chain(of_group(
-            &components,
-            &settings,
-            GroupId::DIRECTORY,
-        )) {
-            jobs.lead(job, proposer.clone(), views.clone());
-        }
+        jobs.lead(of_cluster(&components, &settings), &proposer, &views);
+        jobs.lead(of_group(&components, &settings, GroupId::DIRECTORY), &proposer, &views);
         jobs.lead_further(move |group| of_group(&components, &settings, group), proposer, views);
         jobs
     }
 }
 
 /// The jobs that the leader of group 0 does for the whole cluster.
-fn of_cluster(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn LeaderJob>> {
+fn of_cluster(components: &JobComponents, settings: &Arc<JobSettings>) -> LeaderJobs {
     let JobComponents { proposer, views, nodes, liveness, members, .. } = components.clone();
     let census = Census { proposer: proposer.clone(), nodes, liveness: Arc::clone(&liveness) };
-    let mut jobs: Vec<Box<dyn LeaderJob>> = vec![
-        Box::new(Placement {
-            proposer: proposer.clone(),
-            views: views.clone(),
-            liveness: Arc::clone(&liveness),
-            settings: Arc::clone(settings),
-            first_node_at: None,
-        }),
-        Box::new(GroupUpkeep { proposer: proposer.clone(), liveness, stopped: 0 }),
-        Box::new(AccountQuotas::new(proposer.clone())),
-        Box::new(Stripes::new(census.clone(), views.clone(), settings)),
-        Box::new(LostNodes { census: census.clone(), views, settings: Arc::clone(settings) }),
-        Box::new(DepartedNodes {
-            proposer: proposer.clone(),
-            census,
-            members,
-            settings: Arc::clone(settings),
-            forgotten: BTreeSet::new(),
-            looked_at_all: None,
-        }),
-    ];
+    let mut jobs = LeaderJobs { group: GroupId::DIRECTORY, jobs: Vec::new() };
+    let placement = Placement {
+        proposer: proposer.clone(),
+        views: views.clone(),
+        liveness: Arc::clone(&liveness),
+        settings: Arc::clone(settings),
+        first_node_at: None,
+    };
+    jobs.add("placement", placement);
+    jobs.add("groups", GroupUpkeep { proposer: proposer.clone(), liveness, stopped: 0 });
+    jobs.add("account-quotas", AccountQuotas::new(proposer.clone()));
+    jobs.add("stripes", Stripes::new(census.clone(), views.clone(), settings));
+    jobs.add("lost-nodes", LostNodes { census: census.clone(), views, settings: Arc::clone(settings) });
+    let departed = DepartedNodes {
+        proposer: proposer.clone(),
+        census,
+        members,
+        settings: Arc::clone(settings),
+        forgotten: BTreeSet::new(),
+        looked_at_all: None,
+    };
+    jobs.add("departed-nodes", departed);
     if let Some(timing) = settings.feeds {
-        jobs.push(Box::new(Queues::new(proposer.clone(), timing.interval)));
+        jobs.add("queues", Queues::new(proposer.clone(), timing.interval));
     }
     jobs
 }
 
 /// The jobs of a group's leader.
-fn of_group(components: &JobComponents, settings: &JobSettings, group: GroupId) -> Vec<Box<dyn LeaderJob>> {
+fn of_group(components: &JobComponents, settings: &JobSettings, group: GroupId) -> LeaderJobs {
     let JobComponents { proposer, load, blobs, .. } = components;
-    let mut jobs: Vec<Box<dyn LeaderJob>> = Vec::new();
+    let mut jobs = LeaderJobs { group, jobs: Vec::new() };
     let (proposer, interval) = (proposer.clone(), settings.upkeep_interval);
     let new_buckets = settings.new_buckets;
-    jobs.push(Box::new(UnfinishedBuckets { group, proposer: proposer.clone(), interval, new_buckets }));
+    jobs.add(
+        "unfinished-buckets",
+        UnfinishedBuckets { group, proposer: proposer.clone(), interval, new_buckets },
+    );
     let calendar = settings.calendar;
-    jobs.push(Box::new(UsageHistory { group, proposer: proposer.clone(), interval, calendar, due: None }));
-    jobs.push(Box::new(Usage { group, proposer: proposer.clone(), interval, is_complete: false }));
-    jobs.push(Box::new(Lifecycle {
+    jobs.add(
+        "usage-history",
+        UsageHistory { group, proposer: proposer.clone(), interval, calendar, due: None },
+    );
+    jobs.add("usage", Usage { group, proposer: proposer.clone(), interval, is_complete: false });
+    let lifecycle = Lifecycle {
         group,
         proposer: paced(proposer.clone(), load),
         interval,
         calendar: settings.calendar,
         steps: Steps::default(),
         is_behind: false,
-    }));
+    };
+    jobs.add("lifecycle", lifecycle);
     if let Some(timing) = settings.feeds {
-        jobs.push(Box::new(Feeds::new(group, proposer.clone(), timing)));
+        jobs.add("feeds", Feeds::new(group, proposer.clone(), timing));
     }
     if let Some(interval) = settings.snapshot_interval {
-        jobs.push(Box::new(Snapshots::new(group, proposer.clone(), interval)));
+        jobs.add("snapshots", Snapshots::new(group, proposer.clone(), interval));
     }
     let (blobs, grace, orphan_age) = (Arc::clone(blobs), settings.garbage_grace, settings.orphan_age);
-    jobs.push(Box::new(Garbage { group, proposer, blobs, interval, grace, orphan_age, resume: None }));
+    jobs.add("garbage", Garbage { group, proposer, blobs, interval, grace, orphan_age, resume: None });
     jobs
 }

@@ -23,14 +23,6 @@ pub(crate) struct UnfinishedBuckets {
 }
 
 impl LeaderJob for UnfinishedBuckets {
-    fn name(&self) -> &'static str {
-        "unfinished-buckets"
-    }
-
-    fn group(&self) -> GroupId {
-        self.group
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(self.interval)
     }

@@ -23,14 +23,6 @@ pub(crate) struct Usage {
 }
 
 impl LeaderJob for Usage {
-    fn name(&self) -> &'static str {
-        "usage"
-    }
-
-    fn group(&self) -> GroupId {
-        self.group
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(self.interval)
     }

@@ -25,14 +25,6 @@ pub(crate) struct UsageHistory {
 }
 
 impl LeaderJob for UsageHistory {
-    fn name(&self) -> &'static str {
-        "usage-history"
-    }
-
-    fn group(&self) -> GroupId {
-        self.group
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(self.interval)
     }

@@ -48,14 +48,6 @@ pub(crate) struct Garbage {
 }
 
 impl LeaderJob for Garbage {
-    fn name(&self) -> &'static str {
-        "garbage"
-    }
-
-    fn group(&self) -> GroupId {
-        self.group
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::Interval(self.interval)
     }

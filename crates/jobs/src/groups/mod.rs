@@ -46,14 +46,6 @@ impl Drop for GroupUpkeep {
 const STEPS_MAX: usize = 16;
 
 impl LeaderJob for GroupUpkeep {
-    fn name(&self) -> &'static str {
-        "groups"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         Pause::TopologyChange { at_most: INTERVAL }
     }

@@ -55,14 +55,6 @@ impl Default for Steps {
 }
 
 impl LeaderJob for Lifecycle {
-    fn name(&self) -> &'static str {
-        "lifecycle"
-    }
-
-    fn group(&self) -> GroupId {
-        self.group
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         // Tests have short days.
         let quarter = Duration::from_micros(self.calendar.day_micros() / 4);

@@ -4,18 +4,25 @@ use super::monitor::{Monitor, Running};
 use crate::job::{LeaderJob, Pause};
 use esker_cluster::{ViewHandle, WakeUp};
 use esker_rpc::Proposer;
+use esker_types::GroupId;
 
 /// Runs a job until it is dropped.
-pub(super) async fn run(mut job: Box<dyn LeaderJob>, proposer: Proposer, views: ViewHandle) {
+pub(super) async fn run(
+    kind: &'static str,
+    group: GroupId,
+    mut job: Box<dyn LeaderJob>,
+    proposer: Proposer,
+    views: ViewHandle,
+) {
     let mut wake_up = WakeUp::new(&views);
-    let mut monitor = Monitor::new(job.name(), job.name().to_owned());
+    let mut monitor = Monitor::new(kind, kind.to_owned());
     loop {
         let Some(view) = wake_up.view() else {
             wake_up.changed().await;
             continue;
         };
-        if proposer.leads(job.group()) {
-            let _running = Running::new(job.name());
+        if proposer.leads(group) {
+            let _running = Running::new(kind);
             match job.round(&view).await {
                 Ok(()) => monitor.succeeded(),
                 Err(error) => monitor.failed(error.to_string()),

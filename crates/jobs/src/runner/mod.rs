@@ -8,7 +8,7 @@ mod shared;
 
 pub(crate) use pacer::paced;
 
-use crate::job::{LeaderJob, SharedKind};
+use crate::job::{LeaderJobs, SharedKind};
 use esker_cluster::{ViewHandle, WakeUp};
 use esker_env::Load;
 use esker_rpc::Proposer;
@@ -37,15 +37,23 @@ impl Jobs {
         Jobs { tasks, stop: stop.clone() }
     }
 
-    /// Runs a job in this process whenever it leads the job's group.
-    pub(crate) fn lead(&self, job: Box<dyn LeaderJob>, proposer: Proposer, views: ViewHandle) {
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(leader::run(job, proposer, views)));
+    /// Runs jobs in this process whenever it leads their group.
+    pub(crate) fn lead(
+        &self,
+        LeaderJobs { group, jobs }: LeaderJobs,
+        proposer: &Proposer,
+        views: &ViewHandle,
+    ) {
+        for (kind, job) in jobs {
+            let run = leader::run(kind, group, job, proposer.clone(), views.clone());
+            self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(run));
+        }
     }
 
     /// Runs the jobs of each further group, from when this process first leads it.
     pub(crate) fn lead_further(
         &self,
-        jobs_of: impl Fn(GroupId) -> Vec<Box<dyn LeaderJob>> + Send + 'static,
+        jobs_of: impl Fn(GroupId) -> LeaderJobs + Send + 'static,
         proposer: Proposer,
         views: ViewHandle,
     ) {
@@ -55,9 +63,7 @@ impl Jobs {
             loop {
                 let open = wake_up.view().map(|view| view.raft_groups().open()).unwrap_or_default();
                 for &group in open.iter().filter(|group| proposer.leads(**group) && started.insert(**group)) {
-                    jobs_of(group)
-                        .into_iter()
-                        .for_each(|job| runner.lead(job, proposer.clone(), views.clone()));
+                    runner.lead(jobs_of(group), &proposer, &views);
                 }
                 if open.len() > started.len() {
                     wake_up.changed_within(LEAD_POLL).await;

@@ -15,7 +15,6 @@ use crate::settings::{JobSettings, WalkTiming};
 use crate::telemetry;
 use esker_cluster::stripe::{Census, WalkReport};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle};
-use esker_types::GroupId;
 use futures::future::BoxFuture;
 use schedule::NEVER;
 use situation::Situation;
@@ -72,14 +71,6 @@ impl Stripes {
 }
 
 impl LeaderJob for Stripes {
-    fn name(&self) -> &'static str {
-        "stripes"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, _view: &ClusterView) -> Pause {
         let factor = if self.is_idle == Some(true) { IDLE_FACTOR } else { 1 };
         Pause::TopologyChange { at_most: self.interval * factor }

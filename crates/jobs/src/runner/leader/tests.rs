@@ -49,14 +49,6 @@ struct Reporter {
 }
 
 impl LeaderJob for Reporter {
-    fn name(&self) -> &'static str {
-        "reporter"
-    }
-
-    fn group(&self) -> GroupId {
-        GroupId::DIRECTORY
-    }
-
     fn pause(&self, _: &ClusterView) -> Pause {
         self.pause
     }
@@ -71,7 +63,7 @@ impl LeaderJob for Reporter {
 
 fn start(proposer: Proposer, views: ViewHandle, pause: Pause) -> mpsc::UnboundedReceiver<u64> {
     let (rounds, reported) = mpsc::unbounded_channel();
-    tokio::spawn(run(Box::new(Reporter { rounds, pause }), proposer, views));
+    tokio::spawn(run("reporter", GroupId::DIRECTORY, Box::new(Reporter { rounds, pause }), proposer, views));
     reported
 }
 
