@@ -4,6 +4,7 @@
 //! `cargo clippy` would check every crate once more.
 
 use crate::process::{TaskError, niced, shown, spawn_error, works};
+use crate::runner::Length;
 use crate::test_programs::TestProgram;
 use crate::workspace::Workspace;
 use serde_json::Value;
@@ -29,13 +30,33 @@ pub(crate) const LINTS: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy-drive
 impl Build {
     /// Compiles the programs and the end-to-end tests. Naming the whole workspace gives them the features that they have in
     /// [`Build::everything`], which therefore leaves them alone while they run.
-    pub(crate) fn programs(workspace: &Workspace) -> Result<Build, TaskError> {
+    pub(crate) fn programs(workspace: &Workspace, length: Length) -> Result<Build, TaskError> {
         let mut packages = workspace.metadata()["packages"].as_array().into_iter().flatten();
         let targets =
             packages.find(|package| package["name"] == "e2e").and_then(|it| it["targets"].as_array());
         let tests = targets.into_iter().flatten().filter(|target| target["kind"][0] == "test");
         let named = tests.filter_map(|target| target["name"].as_str()).flat_map(|name| ["--test", name]);
-        Build::of(workspace, &["--workspace", "--bins"].into_iter().chain(named).collect::<Vec<_>>())
+        let args: Vec<_> = ["--workspace", "--bins"].into_iter().chain(named).collect();
+        match length {
+            Length::Short => Build::of(workspace, &args),
+            Length::Long => {
+                let optimised =
+                    Build::of(workspace, &[&args[..], &["--config", ".cargo/long.toml"]].concat())?;
+                optimised.linked_into(&workspace.target().join("long"))
+            }
+        }
+    }
+
+    /// Keeps the programs in a folder of their own, since a build with other settings replaces those in `target/debug`.
+    fn linked_into(mut self, folder: &Path) -> Result<Build, TaskError> {
+        for (name, path) in &mut self.programs {
+            let link = folder.join(name);
+            let _ = std::fs::remove_file(&link);
+            let linked = std::fs::create_dir_all(folder).and_then(|()| std::fs::hard_link(&*path, &link));
+            linked.map_err(|source| TaskError::File { path: link.clone(), source })?;
+            *path = link;
+        }
+        Ok(self)
     }
 
     /// Compiles every target, at the lowest priority.

@@ -1,6 +1,6 @@
 //! What `verify` runs, in order: cheap checks first, so that a slip is told within seconds.
 //!
-//! One build with the `dev` profile serves all tests and images. Nobody's release build is needed, and none is made. Every cargo
+//! One build with the `dev` profile serves all tests and images; a long run optimises the programs. No release build is made. Every cargo
 //! call is `--locked`, so that `Cargo.lock` stays as it is.
 
 use crate::build::{self, Build};
@@ -164,7 +164,7 @@ impl Context<'_> {
                 if self.is_whole {
                     scope.spawn(move || fetch_ahead(workspace));
                 }
-                Build::programs(workspace)
+                Build::programs(workspace, self.length)
             })
         })
     }
