@@ -46,22 +46,10 @@ impl KeyRange {
         Self { start: Bound::Included(from.into()), end: Bound::Excluded(to.into()) }
     }
 
-    /// The keys `k` with `from <= k`.
-    #[must_use]
-    pub fn from(from: impl Into<Bytes>) -> Self {
-        Self { start: Bound::Included(from.into()), end: Bound::Unbounded }
-    }
-
     /// The keys `k` with `after < k`: what a listing that stopped at `after` has yet to yield.
     #[must_use]
     pub fn after(after: impl Into<Bytes>) -> Self {
         Self { start: Bound::Excluded(after.into()), end: Bound::Unbounded }
-    }
-
-    /// The keys that are in both ranges.
-    #[must_use]
-    pub fn intersect(self, other: Self) -> Self {
-        Self { start: tighter_start(self.start, other.start), end: tighter_end(self.end, other.end) }
     }
 
     /// Whether the bounds exclude every key. Several ordered maps panic on such ranges, so adapters ask first.
@@ -110,34 +98,4 @@ fn successor_of_prefix(prefix: &[u8]) -> Option<Bytes> {
         *byte += 1;
     }
     Some(end.into())
-}
-
-fn tighter_start(a: Bound<Bytes>, b: Bound<Bytes>) -> Bound<Bytes> {
-    match (a, b) {
-        (Bound::Unbounded, bound) | (bound, Bound::Unbounded) => bound,
-        (Bound::Included(a), Bound::Included(b)) => Bound::Included(a.max(b)),
-        (Bound::Excluded(a), Bound::Excluded(b)) => Bound::Excluded(a.max(b)),
-        (Bound::Included(i), Bound::Excluded(e)) | (Bound::Excluded(e), Bound::Included(i)) => {
-            if i > e {
-                Bound::Included(i)
-            } else {
-                Bound::Excluded(e)
-            }
-        }
-    }
-}
-
-fn tighter_end(a: Bound<Bytes>, b: Bound<Bytes>) -> Bound<Bytes> {
-    match (a, b) {
-        (Bound::Unbounded, bound) | (bound, Bound::Unbounded) => bound,
-        (Bound::Included(a), Bound::Included(b)) => Bound::Included(a.min(b)),
-        (Bound::Excluded(a), Bound::Excluded(b)) => Bound::Excluded(a.min(b)),
-        (Bound::Included(i), Bound::Excluded(e)) | (Bound::Excluded(e), Bound::Included(i)) => {
-            if i < e {
-                Bound::Included(i)
-            } else {
-                Bound::Excluded(e)
-            }
-        }
-    }
 }

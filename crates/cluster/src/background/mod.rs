@@ -205,14 +205,10 @@ impl Background {
     /// What is going on, and what was done since the process started.
     pub fn status(&self) -> BackgroundStatus {
         let view = self.views.latest();
-        let placements = view.as_ref().map_or(&[][..], |view| view.placements());
-        let here = |state: &&crate::topology::PlacementState| self.own.is_some_and(|own| state.names(own));
         let counters = &self.counters;
         let liveness = |node| self.liveness.of(node);
         BackgroundStatus {
             groups_waiting: view.as_ref().map_or(0, |view| pending_moves(view, &liveness)),
-            groups_moving: placements.iter().filter(|state| state.moves()).count(),
-            groups_here: placements.iter().filter(here).count(),
             pulled_blobs: counters.pulled_blobs.get(),
             pulled_bytes: counters.pulled_bytes.get(),
             unreadable_blobs: counters.unreadable.get(),

@@ -8,10 +8,6 @@ use esker_types::NodeId;
 pub struct BackgroundStatus {
     /// Placement groups of the cluster that wait for their turn to move.
     pub groups_waiting: usize,
-    /// Placement groups of the cluster that are moving.
-    pub groups_moving: usize,
-    /// Placement groups that this node keeps or is joining.
-    pub groups_here: usize,
     /// Blobs fetched from other nodes.
     pub pulled_blobs: u64,
     /// Their bytes.
