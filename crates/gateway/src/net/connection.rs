@@ -4,6 +4,7 @@
 use super::crowd::Activity;
 use super::listen::Handler;
 use super::port::{Peer, Port};
+use super::transport::tls_version;
 use crate::settings::Limits;
 use crate::telemetry::Meter;
 use hyper::body::Incoming;
@@ -95,7 +96,7 @@ impl Connection {
         };
         let sender = Peer { address: peer, wire };
         let builder = builder(&limits);
-        let tls_version = transport.tls_version();
+        let tls_version = tls_version(&transport);
         let service = service_fn(|mut request: Request<Incoming>| {
             if let Some(version) = tls_version {
                 request.extensions_mut().insert(version);

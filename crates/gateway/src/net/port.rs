@@ -66,19 +66,19 @@ impl Port {
         meter: Meter,
     ) -> io::Result<(Transport, Wire)> {
         let guarded = |stream| StallGuard::new(stream, limits.idle, meter);
-        let Some(tls) = &self.tls else { return Ok((Transport::Plain(guarded(stream)), Wire::Plain)) };
+        let Some(tls) = &self.tls else { return Ok((Transport::Left(guarded(stream)), Wire::Plain)) };
         let opening = async {
             let mut first = [0];
             if stream.peek(&mut first).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             if first != [HANDSHAKE_BYTE] {
-                return Ok((Transport::Plain(guarded(stream)), Wire::PlainToTls));
+                return Ok((Transport::Left(guarded(stream)), Wire::PlainToTls));
             }
             // Only after that byte: who says nothing keeps nobody from a handshake.
             let _place = tls.handshakes.acquire().await.map_err(io::Error::other)?;
             let stream = tls.server.accept(guarded(stream)).await?;
-            Ok((Transport::Tls(Box::new(stream)), Wire::Tls))
+            Ok((Transport::Right(Box::new(stream)), Wire::Tls))
         };
         timeout(limits.handshake, opening).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
     }
