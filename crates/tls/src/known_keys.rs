@@ -1,24 +1,23 @@
 //! Whom a process lets in that shares a secret with others: who has a key that follows from it.
 
 use crate::Pki;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use crate::crypto::{algorithms, signature_methods};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use rustls::{CertificateError, DistinguishedName, Error, SignatureScheme};
 
 /// Lets in who has one of these keys, whatever else its certificate says, or a valid certificate of the PKI.
 #[derive(Debug)]
 pub(crate) struct KnownKeys {
     pub(crate) keys: Vec<SubjectPublicKeyInfoDer<'static>>,
     pub(crate) pki: Option<Pki>,
-    pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl KnownKeys {
     fn schemes(&self) -> Vec<SignatureScheme> {
-        if self.pki.is_some() { self.algorithms.supported_schemes() } else { vec![SignatureScheme::ED25519] }
+        if self.pki.is_some() { algorithms().supported_schemes() } else { vec![SignatureScheme::ED25519] }
     }
 
     fn check(&self, shown: &CertificateDer<'_>) -> Result<(), Error> {
@@ -45,23 +44,7 @@ impl ServerCertVerifier for KnownKeys {
         }
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        shown: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, shown, signed, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        shown: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, shown, signed, &self.algorithms)
-    }
+    signature_methods!();
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.schemes()
@@ -85,23 +68,7 @@ impl ClientCertVerifier for KnownKeys {
         }
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        shown: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, shown, signed, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        shown: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, shown, signed, &self.algorithms)
-    }
+    signature_methods!();
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.schemes()

@@ -1,7 +1,7 @@
 //! Mutual TLS among processes that share a secret. No files, no dates: from the secret each derives the same key pair, and
 //! lets in whoever has it. Certificates of a [`Pki`] can take the place of that key pair.
 
-use crate::crypto::{algorithms, provider};
+use crate::crypto::provider;
 use crate::known_keys::KnownKeys;
 use crate::self_signed::self_signed;
 use crate::server::Shown;
@@ -114,7 +114,7 @@ impl SharedKeyTls {
         if pki.is_some_and(|pki| pki.mode == PkiMode::Require) {
             keys.clear();
         }
-        let known = Arc::new(KnownKeys { keys, pki: pki.cloned(), algorithms: algorithms() });
+        let known = Arc::new(KnownKeys { keys, pki: pki.cloned() });
 
         let server = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13]);
         let mut server = server
