@@ -118,8 +118,7 @@ async fn confirm(client: &Client, bucket: &str, name: &str, question: &str) -> R
         None => "has expired".to_owned(),
     };
     let plan = format!("The reader {name} {unread}. It will never get the changes that it has not read.\n");
-    let agreed = terminal::confirm(&plan, question)?;
-    agreed.then_some(()).ok_or_else(|| Error::Usage("nothing was changed".to_owned()))
+    terminal::confirm_change(&plan, question)
 }
 
 fn describe(reader: &Reader) -> Report {

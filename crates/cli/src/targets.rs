@@ -1,10 +1,11 @@
 //! `esker target`: the webhooks, brokers and stores to which buckets send their events or objects (changes 10, 11, 28).
 
+use crate::Error;
 use crate::context::Context;
 use crate::format::{align_right, counted, span, table};
 use crate::location::whole_bucket;
 use crate::report::Report;
-use crate::{Error, terminal};
+use crate::terminal::confirm_change;
 use clap::{Args, Subcommand};
 use esker_client::api::targets::{MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList, TargetName};
 use esker_client::{Client, text_file};
@@ -159,7 +160,7 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
             if !yes && let Some(found) = client.target(target.name()).await?.filter(is_removable) {
                 let lost =
                     found.messages.map(|count| format!(" and its {}", counted(count, "message", "messages")));
-                confirm(
+                confirm_change(
                     &(waiting(&found) + &mirrors),
                     &format!("Remove the target {}{}?", found.name, lost.unwrap_or_default()),
                 )?;
@@ -248,20 +249,15 @@ async fn confirm_skip(client: &Client, target: &TargetArgs, bucket: &str, all: b
     }
     if found.kind == STORE {
         return match all {
-            true => confirm(
+            true => confirm_change(
                 &(plan + "The store will get the current objects, but not the versions between.\n"),
                 "Skip the waiting versions?",
             ),
-            false => confirm(&plan, "Leave out the object that fails?"),
+            false => confirm_change(&plan, "Leave out the object that fails?"),
         };
     }
     plan.push_str("The target will never get an event that is skipped.\n");
-    confirm(&plan, if all { "Skip all waiting events?" } else { "Skip the event that fails?" })
-}
-
-fn confirm(plan: &str, question: &str) -> Result<(), Error> {
-    let agreed = terminal::confirm(plan, question)?;
-    agreed.then_some(()).ok_or_else(|| Error::Usage("nothing was changed".to_owned()))
+    confirm_change(&plan, if all { "Skip all waiting events?" } else { "Skip the event that fails?" })
 }
 
 fn tables(TargetList { targets }: &TargetList) -> String {

@@ -43,6 +43,13 @@ pub fn confirm(plan: &str, question: &str) -> Result<bool, crate::Error> {
     Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
+/// Like [`confirm`], but a refusal is an error.
+pub(crate) fn confirm_change(plan: &str, question: &str) -> Result<(), crate::Error> {
+    confirm(plan, question)?
+        .then_some(())
+        .ok_or_else(|| crate::Error::Usage("nothing was changed".to_owned()))
+}
+
 /// Whether somebody can see and answer a question. Commands that were released without a prompt ask only then, since scripts rely on
 /// that. One that redirects standard error would hide the question.
 pub(crate) fn is_interactive() -> bool {
@@ -51,8 +58,8 @@ pub(crate) fn is_interactive() -> bool {
 
 /// Says what can't be reversed and asks, if the session [is interactive](is_interactive).
 pub(crate) fn confirm_irreversible(consequence: &str) -> Result<(), crate::Error> {
-    if is_interactive() && !confirm(&format!("{consequence}\n"), "This can't be reversed. Continue?")? {
-        return Err(crate::Error::Usage("nothing was changed".to_owned()));
+    if is_interactive() {
+        confirm_change(&format!("{consequence}\n"), "This can't be reversed. Continue?")?;
     }
     Ok(())
 }

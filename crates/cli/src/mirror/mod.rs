@@ -8,7 +8,8 @@ use crate::context::Context;
 use crate::format::{bytes, counted};
 use crate::location::{Location, whole_bucket};
 use crate::report::Report;
-use crate::snapshots::{confirm, seconds};
+use crate::snapshots::seconds;
+use crate::terminal::confirm_change;
 use crate::{Error, job};
 use clap::{Args, Subcommand};
 use esker_client::Client;
@@ -168,7 +169,7 @@ pub(crate) async fn run(cx: &Context, command: MirrorCommand) -> Result<Report, 
             let mirror = client.mirror(&bucket).await?;
             if !yes && !mirror.open {
                 let versions = counted(mirror.versions, "version", "versions");
-                confirm(&format!("{bucket} has copied {versions} so far.\n"), "Delete it?")?;
+                confirm_change(&format!("{bucket} has copied {versions} so far.\n"), "Delete it?")?;
             }
             client.discard_mirror(&bucket).await?;
             Ok(Report::new(format!("{bucket} is deleted\n"), &json!({ "bucket": bucket, "discarded": true })))
@@ -227,7 +228,7 @@ async fn set(client: &Client, bucket: &str, options: MirrorOptions, yes: bool) -
         let plan = format!(
             "{bucket} keeps {kept} ({size}). Those older than the new period are released for good.\n"
         );
-        confirm(&plan, "Shorten the period?")?;
+        confirm_change(&plan, "Shorten the period?")?;
     }
     let mirror = client.set_mirror(bucket, options).await?;
     Ok(Report::new(status::one(&mirror), &mirror))

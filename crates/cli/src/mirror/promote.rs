@@ -5,7 +5,7 @@ use crate::Error;
 use crate::format::{counted, span};
 use crate::location::whole_bucket;
 use crate::report::Report;
-use crate::snapshots::confirm;
+use crate::terminal::confirm_change;
 use clap::Args;
 use esker_client::api::mirrors::{Mirror, MirrorState};
 use esker_client::{Client, Overrides};
@@ -61,7 +61,7 @@ pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error
         }
         None => {
             if !given.yes {
-                confirm(
+                confirm_change(
                     &format!(
                         "{bucket} has {}. Later changes of {source} will not arrive.\n{}",
                         how_far(&before),
@@ -159,7 +159,7 @@ async fn hand_over(
                 other.endpoint(),
                 denies(mirror)
             );
-            confirm(&plan, "Promote it?")?;
+            confirm_change(&plan, "Promote it?")?;
         }
     }
     let unfinished = |error: esker_client::Error| Error::WithHint {

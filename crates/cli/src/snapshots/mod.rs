@@ -10,7 +10,8 @@ use crate::context::Context;
 use crate::format::{bytes, counted};
 use crate::location::{Location, explicit, whole_bucket};
 use crate::report::Report;
-use crate::{Error, terminal, undo, usage};
+use crate::terminal::{self, confirm_change};
+use crate::{Error, undo, usage};
 use clap::{Args, Subcommand};
 use esker_client::api::snapshots::{self, ObjectState, Snapshots, action};
 use esker_client::api::{Held, Second};
@@ -140,11 +141,6 @@ fn with_code(request: Request, mfa: Option<&str>) -> Request {
     request.header("x-amz-mfa", mfa.unwrap_or_default())
 }
 
-pub(crate) fn confirm(plan: &str, question: &str) -> Result<(), Error> {
-    let agreed = terminal::confirm(plan, question)?;
-    agreed.then_some(()).ok_or_else(|| Error::Usage("nothing was changed".to_owned()))
-}
-
 /// A period. It needs its unit, since `--keep 30` as seconds would lose a snapshot.
 pub(crate) fn seconds(text: &str) -> Result<u32, String> {
     let time = parse_duration(text)
@@ -191,7 +187,7 @@ pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report
         }
         SnapshotCommand::Drop { named, consent, .. } => {
             if !consent.yes {
-                confirm(&plan_drop(client, &named).await?.0, "Drop it?")?;
+                confirm_change(&plan_drop(client, &named).await?.0, "Drop it?")?;
             }
             let request = with_code(named.request("drop"), consent.mfa.as_deref());
             client.send(request.repeatable().done_if_retry_gets("NoSuchSnapshot")).await?;
@@ -277,7 +273,7 @@ async fn confirm_weaker_schedule(
         let new = lock.map_or("not be locked".to_owned(), |lock| format!("be locked for {}", period(lock)));
         let _ = writeln!(plan, "{name} locks its snapshots for {}. Later ones would {new}.", period(old));
     }
-    if plan.is_empty() { Ok(()) } else { confirm(&plan, "Change the schedule?") }
+    if plan.is_empty() { Ok(()) } else { confirm_change(&plan, "Change the schedule?") }
 }
 
 fn gone(named: &Named) -> Error {
@@ -336,7 +332,7 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
         )));
     }
     if !consent.yes {
-        confirm(
+        confirm_change(
             &list::of_key(location, &before.snapshots),
             &format!(
                 "Erase {shown} from {snapshots}{} for good?",

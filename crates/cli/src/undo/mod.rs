@@ -231,9 +231,7 @@ async fn start(cx: &Context, to: &str, given: &Undo) -> Result<Report, Error> {
 }
 
 fn confirm(plan: &str) -> Result<(), Error> {
-    terminal::confirm(plan, "Go on?")?
-        .then_some(())
-        .ok_or_else(|| Error::Usage("nothing was changed".to_owned()))
+    terminal::confirm_change(plan, "Go on?")
 }
 
 /// Takes keys back step by step, on a store that has no jobs yet.
