@@ -9,6 +9,7 @@
 use crate::nodes::StorageNodes;
 use crate::store::no_view;
 use crate::stripe::{ROW_CHANGES_MAX, RowCache, StripeRecoverer, row_keeps_changing, verdict, view_for};
+use crate::telemetry::REPLICAS_REPLACED_TOTAL;
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
 use bytes::{Bytes, BytesMut};
@@ -20,9 +21,6 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::Instrument as _;
-
-/// Replicas that failed a reader's check and were replaced.
-pub(crate) const REPLICAS_REPLACED_TOTAL: &str = "esker_cluster_wrong_replicas_replaced_total";
 
 /// Largest piece that is handed to a storage node, in bytes.
 const PIECE_BYTES: usize = 256 << 10;

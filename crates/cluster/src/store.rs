@@ -7,6 +7,7 @@ use crate::read::{ReadOptions, Reader};
 use crate::recover::Recoverer;
 use crate::replay_body::{ReplayBody, ReplayLimits};
 use crate::stripe::{RowCache, StripeRows, Verifier};
+use crate::telemetry::{PUTS_STALE_TOTAL, REPLICAS_LATE_TOTAL};
 use crate::topology_watch::{ViewError, ViewHandle};
 use crate::view::ClusterView;
 use crate::write::arrival::{Arrival, Form};
@@ -21,11 +22,6 @@ use esker_rpc::{
 use esker_types::{BlobId, ByteRange};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-
-/// Writes that met a move, and were tried again or failed.
-pub(crate) const PUTS_STALE_TOTAL: &str = "esker_cluster_puts_stale_total";
-/// Replicas that were not stored yet when their write was acknowledged.
-pub(crate) const REPLICAS_LATE_TOTAL: &str = "esker_cluster_replicas_late_total";
 
 /// How often a write is tried if the blob's placement group keeps moving.
 const ATTEMPTS_MAX: usize = 3;

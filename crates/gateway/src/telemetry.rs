@@ -1,37 +1,33 @@
 //! What a gateway tells about itself: its metrics, and how they move.
 
-use esker_metric::{Metric, label};
+use esker_metric::label;
 use hyper::http::StatusCode;
 use metrics::{Counter, Gauge, Histogram};
 use std::collections::HashMap;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
-const REQUESTS_TOTAL: &str = "esker_gateway_requests_total";
-const REQUEST_DURATION_SECONDS: &str = "esker_gateway_request_duration_seconds";
-const REQUESTS_IN_FLIGHT: &str = "esker_gateway_requests_in_flight";
-const REQUESTS_ABANDONED_TOTAL: &str = "esker_gateway_requests_abandoned_total";
-const ERRORS_TOTAL: &str = "esker_gateway_errors_total";
-const CONNECTIONS: &str = "esker_gateway_connections";
-const RECEIVED_BYTES_TOTAL: &str = "esker_gateway_received_bytes_total";
-const SENT_BYTES_TOTAL: &str = "esker_gateway_sent_bytes_total";
+esker_metric::catalogue! {
+    /// The metrics of a gateway.
+    pub const METRICS;
 
-/// The metrics of a gateway.
-pub const METRICS: &[Metric] = &[
-    Metric::counter(REQUESTS_TOTAL, "Answered requests; `operation` is Unknown if the request could not be parsed")
-        .by(&[label("operation"), label("status")]),
-    Metric::seconds(
-        REQUEST_DURATION_SECONDS,
-        "Time from the request's head to the start of the reply's body: it includes a whole upload, but only the first bytes of a download",
-    )
-    .by(&[label("operation")]),
-    Metric::gauge(REQUESTS_IN_FLIGHT, "Requests in progress"),
-    Metric::counter(REQUESTS_ABANDONED_TOTAL, "Requests whose client disconnected before the reply"),
-    Metric::counter(ERRORS_TOTAL, "Error replies by S3 error code").by(&[label("code")]),
-    Metric::gauge(CONNECTIONS, "Open client connections"),
-    Metric::counter(RECEIVED_BYTES_TOTAL, "Bytes received from clients, including request heads"),
-    Metric::counter(SENT_BYTES_TOTAL, "Bytes sent to clients, including reply heads"),
-];
+    REQUESTS_TOTAL = counter("esker_gateway_requests_total",
+        "Answered requests; `operation` is Unknown if the request could not be parsed")
+        .by(&[label("operation"), label("status")]);
+    REQUEST_DURATION_SECONDS = seconds("esker_gateway_request_duration_seconds",
+        "Time from the request's head to the start of the reply's body: it includes a whole upload, but only the first bytes of a download")
+        .by(&[label("operation")]);
+    REQUESTS_IN_FLIGHT = gauge("esker_gateway_requests_in_flight", "Requests in progress");
+    REQUESTS_ABANDONED_TOTAL = counter("esker_gateway_requests_abandoned_total",
+        "Requests whose client disconnected before the reply");
+    ERRORS_TOTAL = counter("esker_gateway_errors_total",
+        "Error replies by S3 error code").by(&[label("code")]);
+    CONNECTIONS = gauge("esker_gateway_connections", "Open client connections");
+    RECEIVED_BYTES_TOTAL = counter("esker_gateway_received_bytes_total",
+        "Bytes received from clients, including request heads");
+    SENT_BYTES_TOTAL = counter("esker_gateway_sent_bytes_total",
+        "Bytes sent to clients, including reply heads");
+}
 
 /// Counts requests. It keeps what counts them, since to look that up takes longer than to count.
 pub(crate) struct RequestMeter {

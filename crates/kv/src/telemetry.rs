@@ -2,31 +2,23 @@
 
 use std::path::Path;
 
-use esker_metric::{Metric, node_gauge};
+use esker_metric::node_gauge;
 
-/// Moved by fjall's chores.
-const WAITING_JOURNALS: &str = "esker_kv_waiting_journals";
-const CORRUPT: &str = "esker_kv_corrupt";
-/// Moved by fjall's upkeep.
-const DEAD_BYTES: &str = "esker_kv_dead_bytes";
-const RECLAIMED_BYTES: &str = "esker_kv_reclaimed_bytes_total";
+esker_metric::catalogue! {
+    /// The metrics of the engines.
+    pub const METRICS;
 
-/// The metrics of the engines.
-pub const METRICS: &[Metric] = &[
-    Metric::gauge(CORRUPT, "1 from when the node finds its index corrupt until that is rebuilt or recovered"),
-    Metric::gauge(
-        DEAD_BYTES,
-        "Estimated bytes of deleted rows, such as small objects, that are still in the index's tables",
-    ),
-    Metric::counter(
-        RECLAIMED_BYTES,
-        "Bytes freed by rewriting tables of the index without their deleted rows",
-    ),
-    Metric::gauge(
-        WAITING_JOURNALS,
-        "Full journals of the index (64 MB each) that wait for their rows to be written out as tables",
-    ),
-];
+    CORRUPT = gauge("esker_kv_corrupt",
+        "1 from when the node finds its index corrupt until that is rebuilt or recovered");
+    /// Moved by fjall's upkeep.
+    DEAD_BYTES = gauge("esker_kv_dead_bytes",
+        "Estimated bytes of deleted rows, such as small objects, that are still in the index's tables");
+    RECLAIMED_BYTES = counter("esker_kv_reclaimed_bytes_total",
+        "Bytes freed by rewriting tables of the index without their deleted rows");
+    /// Moved by fjall's chores.
+    WAITING_JOURNALS = gauge("esker_kv_waiting_journals",
+        "Full journals of the index (64 MB each) that wait for their rows to be written out as tables");
+}
 
 pub(crate) fn corrupt(store: &Path, is_corrupt: bool) {
     node_gauge(CORRUPT, store, []).set(f64::from(is_corrupt));

@@ -1,11 +1,12 @@
 //! What a metric is: its name, its kind, its labels, and what it means to an operator.
 //!
-//! Each crate lists its metrics in a constant beside the code that moves them. From these lists the process describes
-//! its metrics, and `docs/metrics.md` is written; so no metric is there without a meaning, nor a meaning without a metric.
+//! Each crate declares its metrics with [`catalogue!`], beside the code that moves them. From these lists the process
+//! describes its metrics, and `docs/metrics.md` is written; so no metric is there without a meaning, nor a meaning without a metric.
 //!
 //! **Architecture Invariant:** no label has values that clients choose: `/metrics` does not grow with the data. Only the
 //! largest buckets are named, whose number is limited, and no recorder keeps them.
 
+mod catalogue;
 mod disks;
 
 pub use disks::{label_disks, node_gauge};

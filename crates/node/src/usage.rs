@@ -4,7 +4,7 @@
 //! With them come the bytes in each erasure code. They are read when they are asked for and not kept by the recorder, which would show a bucket for ever that is gone.
 
 use esker_index::query::{GetErasureStatus, ListUsages, Usage, UsageReport};
-use esker_metric::{Metric, label, label_of};
+use esker_metric::{label, label_of};
 use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::{BucketId, BucketName, Code, FormatLevel, GroupId};
 use futures::future::join_all;
@@ -14,22 +14,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
-const BYTES: &str = "esker_bucket_bytes";
-const QUOTA_BYTES: &str = "esker_bucket_quota_bytes";
-const CODED_BYTES: &str = "esker_erasure_stored_bytes";
+esker_metric::catalogue! {
+    /// How much buckets hold and may hold, and how much is coded.
+    pub const METRICS;
 
-/// How much buckets hold and may hold, and how much is coded.
-pub const METRICS: &[Metric] = &[
-    Metric::gauge(
-        BYTES,
-        "Bytes in each of the 100 largest buckets, and in all others together, for which `bucket` is empty; only the leader of the metadata group tells",
-    )
-    .by(&[label("bucket"), label_of("kind", &["current", "noncurrent", "uploads"])]),
-    Metric::gauge(QUOTA_BYTES, "Most bytes that a bucket may hold, for those of the 100 largest that have a quota")
-        .by(&[label("bucket")]),
-    Metric::gauge(CODED_BYTES, "Bytes stored in each erasure code, without parity; only the leader of the metadata group reports them")
-        .by(&[label("code")]),
-];
+    BYTES = gauge("esker_bucket_bytes",
+        "Bytes in each of the 100 largest buckets, and in all others together, for which `bucket` is empty; only the leader of the metadata group tells")
+        .by(&[label("bucket"), label_of("kind", &["current", "noncurrent", "uploads"])]);
+    QUOTA_BYTES = gauge("esker_bucket_quota_bytes",
+        "Most bytes that a bucket may hold, for those of the 100 largest that have a quota")
+        .by(&[label("bucket")]);
+    CODED_BYTES = gauge("esker_erasure_stored_bytes",
+        "Bytes stored in each erasure code, without parity; only the leader of the metadata group reports them")
+        .by(&[label("code")]);
+}
 
 /// Buckets that have series of their own.
 const BUCKETS_SHOWN: usize = 100;

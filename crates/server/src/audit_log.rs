@@ -5,7 +5,6 @@
 
 use esker_env::{Disk, DiskFile, DiskResult, OpenMode, Permissions};
 use esker_gateway::AuditSink;
-use esker_metric::Metric;
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -20,13 +19,13 @@ const FILE_BYTES_MAX: u64 = 100 << 20;
 /// Files that are kept besides the one that is written.
 const KEPT_FILES: usize = 9;
 
-const LOST_LINES_TOTAL: &str = "esker_audit_lost_lines_total";
+esker_metric::catalogue! {
+    /// The metrics of the audit log.
+    pub(crate) const METRICS;
 
-/// The metrics of the audit log.
-pub(crate) const METRICS: &[Metric] = &[Metric::counter(
-    LOST_LINES_TOTAL,
-    "Lines that are missing in the audit log, since it could not be written in time",
-)];
+    LOST_LINES_TOTAL = counter("esker_audit_lost_lines_total",
+        "Lines that are missing in the audit log, since it could not be written in time");
+}
 
 /// Where the operator wants the log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,18 +1,15 @@
 //! The metrics of the log.
 
-use esker_metric::Metric;
+esker_metric::catalogue! {
+    /// The metrics of the log.
+    pub const METRICS;
 
-/// Moved by the writer, once for each batch.
-pub(crate) const FSYNC_DURATION: &str = "esker_wal_fsync_duration_seconds";
-pub(crate) const BATCH_RECORDS: &str = "esker_wal_batch_records";
-pub(crate) const WRITTEN_BYTES: &str = "esker_wal_written_bytes_total";
-/// Moved when segments come and go.
-pub(crate) const SEGMENTS: &str = "esker_wal_segments";
-
-/// The metrics of the log.
-pub const METRICS: &[Metric] = &[
-    Metric::seconds(FSYNC_DURATION, "Duration of an fdatasync of the log; every write waits for one"),
-    Metric::counts(BATCH_RECORDS, "Records that shared one fdatasync of the log"),
-    Metric::counter(WRITTEN_BYTES, "Bytes written to the log"),
-    Metric::gauge(SEGMENTS, "Segment files of the log in use"),
-];
+    /// Moved by the writer, once for each batch.
+    pub(crate) FSYNC_DURATION = seconds("esker_wal_fsync_duration_seconds",
+        "Duration of an fdatasync of the log; every write waits for one");
+    pub(crate) BATCH_RECORDS = counts("esker_wal_batch_records",
+        "Records that shared one fdatasync of the log");
+    pub(crate) WRITTEN_BYTES = counter("esker_wal_written_bytes_total", "Bytes written to the log");
+    /// Moved when segments come and go.
+    pub(crate) SEGMENTS = gauge("esker_wal_segments", "Segment files of the log in use");
+}

@@ -8,7 +8,7 @@
 
 mod audit;
 mod coding;
-pub(crate) mod counters;
+mod counters;
 mod damage_repair;
 mod deletions;
 mod fences;

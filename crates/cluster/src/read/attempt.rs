@@ -3,8 +3,9 @@
 //! Any replica can continue from the next byte that is needed. If one fails, the next one takes over. A slow replica is
 //! hedged: a second one is asked, and the first to answer continues.
 
-use super::{READS_HEDGED_TOTAL, REPLICAS_FAILED_TOTAL, ReadContext};
+use super::ReadContext;
 use crate::damage::Damage;
+use crate::telemetry::{READS_HEDGED_TOTAL, REPLICAS_FAILED_TOTAL};
 use crate::view::ClusterView;
 use bytes::Bytes;
 use esker_durability::{Health, read_order};

@@ -19,17 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Reads that were hedged: they asked another replica or other shards because the first was slow.
-pub(crate) const READS_HEDGED_TOTAL: &str = "esker_cluster_reads_hedged_total";
-/// Replicas that failed to serve a read.
-pub(crate) const REPLICAS_FAILED_TOTAL: &str = "esker_cluster_replica_reads_failed_total";
-/// Shards that failed to serve a read.
-pub(crate) const SHARDS_FAILED_TOTAL: &str = "esker_cluster_shard_reads_failed_total";
-/// Reads of a coded blob that had to decode.
-pub(crate) const READS_DEGRADED_TOTAL: &str = "esker_cluster_reads_degraded_total";
-/// The bytes that they decoded.
-pub(crate) const DECODED_BYTES_TOTAL: &str = "esker_cluster_read_decoded_bytes_total";
-
 /// When a read turns to another replica, or to other shards.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadOptions {

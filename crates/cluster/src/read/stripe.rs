@@ -3,12 +3,11 @@
 //! The range is cut into runs, one for each data shard. A run is streamed from that shard, or decoded from the same range
 //! of k others, whose streams advance in lockstep. It can change from one way to the other at any byte.
 
+use super::ReadContext;
 use super::shard_stream::ShardStream;
-use super::{
-    DECODED_BYTES_TOTAL, READS_DEGRADED_TOTAL, READS_HEDGED_TOTAL, ReadContext, SHARDS_FAILED_TOTAL,
-};
 use crate::damage::Damage;
 use crate::stripe::{is_gone, is_miss, layout_of, too_few_shards};
+use crate::telemetry::{DECODED_BYTES_TOTAL, READS_DEGRADED_TOTAL, READS_HEDGED_TOTAL, SHARDS_FAILED_TOTAL};
 use crate::view::ClusterView;
 use bytes::Bytes;
 use esker_erasure::{Coder, Piece};

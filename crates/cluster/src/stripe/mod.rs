@@ -18,7 +18,7 @@ pub(crate) use loss::{
     ROW_CHANGES_MAX, claimed_stripes, has_enough_shards, is_gone, is_miss, row_keeps_changing,
     too_few_shards, verdict, view_for,
 };
-pub(crate) use recover::{SHARDS_REPLACED_TOTAL, StripeRecoverer};
+pub(crate) use recover::StripeRecoverer;
 pub use reports::{NodeReport, WalkReport};
 pub use rows::StripeRows;
 pub use shards::{confirm_shard, read_shard, shard_digest, write_shard};

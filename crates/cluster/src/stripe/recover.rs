@@ -5,6 +5,7 @@
 
 use super::{is_gone, is_miss, read_shard, stripe_of, too_few_shards};
 use crate::nodes::StorageNodes;
+use crate::telemetry::SHARDS_REPLACED_TOTAL;
 use crate::view::ClusterView;
 use bytes::Bytes;
 use esker_erasure::{JoinError, Stripe, join};
@@ -15,9 +16,6 @@ use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tracing::Instrument as _;
-
-/// Shards that a reader found wrong or missing, and that a worker then rebuilt.
-pub(crate) const SHARDS_REPLACED_TOTAL: &str = "esker_cluster_wrong_shards_replaced_total";
 
 /// Most repairs that are awaited at a time. Beyond that, the next reader of the blob asks again.
 const REPAIRS_MAX: usize = 16;

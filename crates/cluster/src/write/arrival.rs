@@ -7,6 +7,7 @@ use super::targets::Targets;
 use crate::nodes::StorageNodes;
 use crate::store::no_view;
 use crate::stripe::{coder_of, read_shard, record_of, stripe_of, write_shard};
+use crate::telemetry::{ARRIVAL_CODED_BYTES_TOTAL, ARRIVAL_FALLBACK_BYTES_TOTAL};
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
 use bytes::Bytes;
@@ -21,9 +22,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use tracing::Instrument as _;
-
-pub(crate) const CODED_BYTES_TOTAL: &str = "esker_erasure_arrival_coded_bytes_total";
-pub(crate) const FALLBACK_BYTES_TOTAL: &str = "esker_erasure_arrival_fallback_bytes_total";
 
 /// Why a blob that is long enough was not coded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +44,7 @@ impl Fallback {
 
     /// Counts a blob that was stored as replicas for this reason.
     pub(crate) fn count(self, length: u64) {
-        metrics::counter!(FALLBACK_BYTES_TOTAL, "reason" => Fallback::LABELS[self as usize])
+        metrics::counter!(ARRIVAL_FALLBACK_BYTES_TOTAL, "reason" => Fallback::LABELS[self as usize])
             .increment(length);
     }
 }
@@ -197,7 +195,7 @@ impl Arrival {
             return Err(Fallback::ShardSlow);
         }
         unfinished.record = None;
-        metrics::counter!(CODED_BYTES_TOTAL).increment(record.length);
+        metrics::counter!(ARRIVAL_CODED_BYTES_TOTAL).increment(record.length);
         Ok(WrittenStripe { record: record.clone(), sent })
     }
 }

@@ -7,7 +7,7 @@
 pub(crate) mod arrival;
 mod attempt;
 mod collect;
-pub(crate) mod pool;
+mod pool;
 mod targets;
 
 pub use pool::ErasureMemory;

@@ -3,14 +3,12 @@
 //! Buffers in use and spare ones together never exceed the pool's size. A spare buffer is reused as it is: mapping and
 //! zeroing a fresh one costs more than coding it.
 
+use crate::telemetry::{MEMORY_SPARE_BYTES, MEMORY_USED_BYTES};
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
-
-pub(crate) const MEMORY_USED_BYTES: &str = "esker_erasure_memory_used_bytes";
-pub(crate) const MEMORY_SPARE_BYTES: &str = "esker_erasure_memory_spare_bytes";
 
 /// A spare buffer is freed once it has been unused for between one and two of these.
 const IDLE: Duration = Duration::from_secs(10);

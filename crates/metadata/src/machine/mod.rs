@@ -12,8 +12,9 @@ use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use tokio::time::Instant;
 
+use crate::node::telemetry::{APPLY_DURATION, SNAPSHOTS};
 use crate::rows::{GroupRows, RowsView};
-use crate::snapshot::{SNAPSHOTS, SnapshotData};
+use crate::snapshot::SnapshotData;
 use crate::types::{CommandBytes, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 pub(crate) use busy::Busy;
@@ -27,9 +28,6 @@ pub(crate) struct StateMachine {
 
 /// Entries, and whom to tell their outcomes, that are applied as one batch.
 type Chunk = Vec<EntryResponder<TypeConfig>>;
-
-/// How long it took to apply a batch.
-pub(crate) const APPLY_DURATION: &str = "esker_metadata_apply_duration_seconds";
 
 /// The most entries of one batch.
 const CHUNK_ENTRIES_MAX: usize = 512;

@@ -15,13 +15,9 @@ use crate::membership::lead::Lead;
 use crate::membership::plan::{Situation, Step, plan};
 use crate::membership::refill::refill;
 use crate::membership::situation::situation;
+use crate::node::telemetry::{CLOCK_HAND_OVERS, STEPS};
 use crate::node::{Group, Listing, show, show_summary};
 use crate::types::Peer;
-
-/// Steps that were taken, by `result`.
-pub(crate) const STEPS: &str = "esker_metadata_membership_steps_total";
-/// Leaders that let another node lead because of their clock.
-pub(crate) const CLOCK_HAND_OVERS: &str = "esker_metadata_clock_hand_overs_total";
 
 /// A step that takes longer is looked at anew: its entry stays in the log, and is committed or not.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -6,5 +6,5 @@ mod plan;
 mod refill;
 mod situation;
 
-pub(crate) use keeper::{CLOCK_HAND_OVERS, STEPS, keep};
+pub(crate) use keeper::keep;
 pub(crate) use situation::silence;

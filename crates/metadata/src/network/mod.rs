@@ -27,7 +27,7 @@ pub(crate) use followers::Followers;
 pub(crate) use lost_log::LostLog;
 pub use moment::{GroupBatches, export_moment};
 pub(crate) use peers::{Client, Destination, Link, NoWay, Peers};
-pub(crate) use server::{REFUSED_APPENDS, RaftService, Registry};
+pub(crate) use server::{RaftService, Registry};
 
 /// The largest message that is sent or accepted, in bytes: a batch of entries that ends in the longest command, or a
 /// snapshot chunk that ends in the largest row.

@@ -12,9 +12,10 @@ use tokio::sync::{mpsc, watch};
 use crate::codec::Encoded;
 use crate::network::Client;
 use crate::network::client::PeerClient;
+use crate::node::telemetry::SNAPSHOTS;
 use crate::proto::{self, SnapshotMessage, snapshot_message::Part};
 use crate::rows::RowsView;
-use crate::snapshot::{ChunkReader, SNAPSHOTS, SnapshotData, SnapshotError, SnapshotPart};
+use crate::snapshot::{ChunkReader, SnapshotData, SnapshotError, SnapshotPart};
 use crate::types::{Snapshot, TypeConfig, Vote};
 
 /// How many chunks may wait for the network.

@@ -18,12 +18,10 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::clocks::Reading;
 use crate::network::group_header::group_of;
 use crate::network::{MESSAGE_BYTES_MAX, convert, divergence, fetch_rows, first_vote, take_snapshot};
+use crate::node::telemetry::REFUSED_APPENDS;
 use crate::node::{Group, NotDone, OtherVoters, Sent};
 use crate::proto::{self, propose_reply, raft_server, read_index_reply};
 use crate::types::TypeConfig;
-
-/// Appends and snapshots that were refused because the disk is full.
-pub(crate) const REFUSED_APPENDS: &str = "esker_metadata_refused_appends_total";
 
 /// The groups that this node has a replica of.
 #[derive(Clone, Debug, Default)]

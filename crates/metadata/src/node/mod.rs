@@ -22,7 +22,7 @@ mod runtime;
 mod settings;
 mod start;
 mod status;
-mod telemetry;
+pub(crate) mod telemetry;
 mod timekeeping;
 
 pub(crate) use directory::Listing;

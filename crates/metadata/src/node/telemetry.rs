@@ -6,98 +6,68 @@ use std::time::Duration;
 use esker_env::Clock;
 use esker_index::clock::ClockDoubt;
 use esker_index::query::GroupSummary;
-use esker_metric::{Metric, label, label_of, node_gauge};
+use esker_metric::{label, label_of, node_gauge};
 use esker_rpc::metadata::MetadataError;
 use esker_types::GroupId;
 use esker_wal::Wal;
 use metrics::{Gauge, Label, histogram};
 
 use crate::node::{Group, Role};
-use crate::{machine, membership, network, snapshot};
-
-pub(super) const PROPOSAL_DURATION: &str = "esker_metadata_proposal_duration_seconds";
-pub(super) const QUERY_DURATION: &str = "esker_metadata_query_duration_seconds";
-
-const APPLY_BUSY_RATIO: &str = "esker_metadata_apply_busy_ratio";
-const LEADS: &str = "esker_metadata_leads";
-const HAS_LEADER: &str = "esker_metadata_has_leader";
-const TERM: &str = "esker_metadata_term";
-const VOTERS: &str = "esker_metadata_voters";
-const LOG_ENTRIES: &str = "esker_metadata_log_entries";
-const LOG_INDEX: &str = "esker_metadata_log_index";
-const APPLIED_INDEX: &str = "esker_metadata_applied_index";
-const SNAPSHOT_INDEX: &str = "esker_metadata_snapshot_index";
-const COMMIT_LAG_ENTRIES: &str = "esker_metadata_commit_lag_entries";
-const APPLY_LAG_ENTRIES: &str = "esker_metadata_apply_lag_entries";
-const LAG_ENTRIES: &str = "esker_metadata_lag_entries";
-const INCOMPLETE_MEMBERS: &str = "esker_metadata_incomplete_members";
-const UNCONFIRMED_TIME: &str = "esker_metadata_unconfirmed_time_seconds";
-const REPAIRS: &str = "esker_metadata_repairs";
-const GARBAGE_ENTRIES: &str = "esker_metadata_garbage_entries";
-const GARBAGE_BYTES: &str = "esker_metadata_garbage_bytes";
 
 /// The results of a request to the metadata layer.
 const RESULTS: &[&str] = &["ok", "unavailable", "unknown", "full", "failed"];
 
-/// The metrics of a metadata node. Those with the label `group` are looked at every second or so.
-pub const METRICS: &[Metric] = &[
-    Metric::seconds(PROPOSAL_DURATION, "Time from a command's arrival until it is committed and applied")
-        .by(&[label_of("result", RESULTS)]),
-    Metric::seconds(QUERY_DURATION, "Time from a query's arrival to its linearizable answer")
-        .by(&[label_of("result", RESULTS)]),
-    Metric::seconds(machine::APPLY_DURATION, "Time to apply a batch of committed entries"),
-    Metric::gauge(
-        APPLY_BUSY_RATIO,
-        "Share of time spent applying the group's entries, as a moving average over about 20 s",
-    )
-    .by(GROUP),
-    Metric::gauge(LEADS, "1 if this node leads the group, otherwise 0").by(GROUP),
-    Metric::gauge(HAS_LEADER, "1 if this node knows a leader of the group, otherwise 0").by(GROUP),
-    Metric::gauge(TERM, "Raft term of the group, which rises with every election").by(GROUP),
-    Metric::gauge(VOTERS, "Voting members of the group").by(GROUP),
-    Metric::gauge(LOG_ENTRIES, "Entries in this node's log of the group").by(GROUP),
-    Metric::gauge(LOG_INDEX, "Index of the last entry in this node's log").by(GROUP),
-    Metric::gauge(APPLIED_INDEX, "Index of the last entry that this node has applied").by(GROUP),
-    Metric::gauge(
-        SNAPSHOT_INDEX,
-        "Index of the last entry whose effect is synced to disk; the log may be purged up to it",
-    )
-    .by(GROUP),
-    Metric::gauge(COMMIT_LAG_ENTRIES, "Entries in this node's log that it does not know to be committed")
-        .by(GROUP),
-    Metric::gauge(APPLY_LAG_ENTRIES, "Committed entries that this node has not applied yet").by(GROUP),
-    Metric::gauge(
-        LAG_ENTRIES,
-        "Entries that the slowest member lacks, as seen by the leader; 0 on other nodes",
-    )
-    .by(GROUP),
-    Metric::gauge(
-        INCOMPLETE_MEMBERS,
-        "Members that lost log entries they had acknowledged, as seen by the leader; 0 on other nodes",
-    )
-    .by(GROUP),
-    Metric::gauge(UNCONFIRMED_TIME, "How far the group's time has jumped or is ahead of the clock; 0 once the clock is corrected or confirmed with `--confirm-time`").by(GROUP),
-    Metric::gauge(REPAIRS, "Late replicas that are waiting for repair, as this node knows").by(GROUP),
-    Metric::gauge(
-        GARBAGE_ENTRIES,
-        "Deleted uploads whose data still has to be reclaimed, as this node knows",
-    )
-    .by(GROUP),
-    Metric::gauge(GARBAGE_BYTES, "Size of the data that still has to be reclaimed, as this node knows")
-        .by(GROUP),
-    Metric::counter(
-        snapshot::SNAPSHOTS,
-        "Snapshots that this node built (by making its rows durable), sent to a follower, or installed",
-    )
-    .by(&[label_of("kind", &["built", "sent", "installed"])]),
-    Metric::counter(membership::STEPS, "Membership changes that this node made as the leader")
-        .by(&[label_of("result", &["ok", "failed"])]),
-    Metric::counter(
-        membership::CLOCK_HAND_OVERS,
-        "Times that this node handed leadership over because its clock was wrong",
-    ),
-    Metric::counter(network::REFUSED_APPENDS, "Entries and snapshots refused because the disk was full"),
-];
+esker_metric::catalogue! {
+    /// The metrics of a metadata node. Those with the label `group` are looked at every second or so.
+    pub const METRICS;
+
+    pub(super) PROPOSAL_DURATION = seconds("esker_metadata_proposal_duration_seconds",
+        "Time from a command's arrival until it is committed and applied").by(&[label_of("result", RESULTS)]);
+    pub(super) QUERY_DURATION = seconds("esker_metadata_query_duration_seconds",
+        "Time from a query's arrival to its linearizable answer").by(&[label_of("result", RESULTS)]);
+    pub(crate) APPLY_DURATION = seconds("esker_metadata_apply_duration_seconds",
+        "Time to apply a batch of committed entries");
+    APPLY_BUSY_RATIO = gauge("esker_metadata_apply_busy_ratio",
+        "Share of time spent applying the group's entries, as a moving average over about 20 s").by(GROUP);
+    LEADS = gauge("esker_metadata_leads", "1 if this node leads the group, otherwise 0").by(GROUP);
+    HAS_LEADER = gauge("esker_metadata_has_leader",
+        "1 if this node knows a leader of the group, otherwise 0").by(GROUP);
+    TERM = gauge("esker_metadata_term", "Raft term of the group, which rises with every election").by(GROUP);
+    VOTERS = gauge("esker_metadata_voters", "Voting members of the group").by(GROUP);
+    LOG_ENTRIES = gauge("esker_metadata_log_entries", "Entries in this node's log of the group").by(GROUP);
+    LOG_INDEX = gauge("esker_metadata_log_index", "Index of the last entry in this node's log").by(GROUP);
+    APPLIED_INDEX = gauge("esker_metadata_applied_index",
+        "Index of the last entry that this node has applied").by(GROUP);
+    SNAPSHOT_INDEX = gauge("esker_metadata_snapshot_index",
+        "Index of the last entry whose effect is synced to disk; the log may be purged up to it").by(GROUP);
+    COMMIT_LAG_ENTRIES = gauge("esker_metadata_commit_lag_entries",
+        "Entries in this node's log that it does not know to be committed").by(GROUP);
+    APPLY_LAG_ENTRIES = gauge("esker_metadata_apply_lag_entries",
+        "Committed entries that this node has not applied yet").by(GROUP);
+    LAG_ENTRIES = gauge("esker_metadata_lag_entries",
+        "Entries that the slowest member lacks, as seen by the leader; 0 on other nodes").by(GROUP);
+    INCOMPLETE_MEMBERS = gauge("esker_metadata_incomplete_members",
+        "Members that lost log entries they had acknowledged, as seen by the leader; 0 on other nodes")
+        .by(GROUP);
+    UNCONFIRMED_TIME = gauge("esker_metadata_unconfirmed_time_seconds",
+        "How far the group's time has jumped or is ahead of the clock; 0 once the clock is corrected or confirmed with `--confirm-time`")
+        .by(GROUP);
+    REPAIRS = gauge("esker_metadata_repairs",
+        "Late replicas that are waiting for repair, as this node knows").by(GROUP);
+    GARBAGE_ENTRIES = gauge("esker_metadata_garbage_entries",
+        "Deleted uploads whose data still has to be reclaimed, as this node knows").by(GROUP);
+    GARBAGE_BYTES = gauge("esker_metadata_garbage_bytes",
+        "Size of the data that still has to be reclaimed, as this node knows").by(GROUP);
+    pub(crate) SNAPSHOTS = counter("esker_metadata_snapshots_total",
+        "Snapshots that this node built (by making its rows durable), sent to a follower, or installed")
+        .by(&[label_of("kind", &["built", "sent", "installed"])]);
+    pub(crate) STEPS = counter("esker_metadata_membership_steps_total",
+        "Membership changes that this node made as the leader").by(&[label_of("result", &["ok", "failed"])]);
+    pub(crate) CLOCK_HAND_OVERS = counter("esker_metadata_clock_hand_overs_total",
+        "Times that this node handed leadership over because its clock was wrong");
+    pub(crate) REFUSED_APPENDS = counter("esker_metadata_refused_appends_total",
+        "Entries and snapshots refused because the disk was full");
+}
 
 const GROUP: &[esker_metric::Label] = &[label("group")];
 

@@ -19,11 +19,12 @@ const HOSTS: &[Metric] = &[Metric::gauge(
 /// metrics, and the queues would grow.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-const BUILD_INFO: &str = "esker_build_info";
+esker_metric::catalogue! {
+    /// What every process tells.
+    const OWN;
 
-/// What every process tells.
-const OWN: &[Metric] =
-    &[Metric::gauge(BUILD_INFO, "Always 1; the version is in the label").by(&[label("version")])];
+    BUILD_INFO = gauge("esker_build_info", "Always 1; the version is in the label").by(&[label("version")]);
+}
 
 /// A part of a process, and what it tells.
 #[derive(Clone, Copy)]

@@ -1,14 +1,17 @@
 //! The metrics of a process with `--disk`, whose nodes may stop while it goes on.
 
 use esker_client::api::cluster::status::{ServerDisk, ServerDiskState};
-use esker_metric::{Metric, label_of};
+use esker_metric::label_of;
 use esker_storage::DISK_IN_USE;
 
-pub(super) const DISKS: &str = "esker_storage_disks";
 const STATES: &[&str] = &["starting", "running", "failed", "empty", "removed"];
 
-pub(super) const METRICS: &[Metric] =
-    &[Metric::gauge(DISKS, "Disks given with `--disk`, by state").by(&[label_of("state", STATES)])];
+esker_metric::catalogue! {
+    pub(super) const METRICS;
+
+    pub(super) DISKS = gauge("esker_storage_disks",
+        "Disks given with `--disk`, by state").by(&[label_of("state", STATES)]);
+}
 
 /// Updates the gauges that stopped nodes can't.
 pub(super) fn collect(disks: &[ServerDisk]) {

@@ -4,7 +4,7 @@
 //! counted: neither a request nor the node's end waits for more than [`FLUSH_TIMEOUT`].
 
 use crate::settings::{Collector, Settings};
-use esker_metric::{Metric, label_of};
+use esker_metric::label_of;
 use esker_node::proposals::host_of;
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry::{Context, KeyValue};
@@ -30,14 +30,14 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the last spans may hold up the end of the process.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-const SPANS_TOTAL: &str = "esker_trace_spans_total";
+esker_metric::catalogue! {
+    /// What a process tells of its spans.
+    pub(super) const METRICS;
 
-/// What a process tells of its spans.
-pub(super) const METRICS: &[Metric] = &[Metric::counter(
-    SPANS_TOTAL,
-    "Spans for the OpenTelemetry collector: sent, or lost because it was down or too slow",
-)
-.by(&[label_of("result", &["sent", "lost"])])];
+    SPANS_TOTAL = counter("esker_trace_spans_total",
+        "Spans for the OpenTelemetry collector: sent, or lost because it was down or too slow")
+        .by(&[label_of("result", &["sent", "lost"])]);
+}
 
 fn count(result: &'static str, spans: usize) {
     metrics::counter!(SPANS_TOTAL, "result" => result).increment(spans as u64);

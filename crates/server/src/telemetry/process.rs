@@ -1,30 +1,23 @@
 //! What the system knows of the process, under the names that Prometheus' own client libraries use.
 
 use esker_env::process_cpu_time;
-use esker_metric::Metric;
 use rustix::process::{Resource, getrlimit};
 use std::path::Path;
 
-const CPU: &str = "process_cpu_seconds_total";
-const RESIDENT: &str = "process_resident_memory_bytes";
-const VIRTUAL: &str = "process_virtual_memory_bytes";
-const VIRTUAL_MAX: &str = "process_virtual_memory_max_bytes";
-const FILES: &str = "process_open_fds";
-const FILES_MAX: &str = "process_max_fds";
-const THREADS: &str = "process_threads";
-const STARTED: &str = "process_start_time_seconds";
+esker_metric::catalogue! {
+    /// All of them.
+    pub(crate) const METRICS;
 
-/// All of them.
-pub(crate) const METRICS: &[Metric] = &[
-    Metric::counter(CPU, "Processor time that the process has used, in whole seconds"),
-    Metric::gauge(RESIDENT, "Memory that the process holds"),
-    Metric::gauge(VIRTUAL, "Address space that it has reserved"),
-    Metric::gauge(VIRTUAL_MAX, "Address space that it may reserve; 0 if there is no limit"),
-    Metric::gauge(FILES, "File descriptors that are open"),
-    Metric::gauge(FILES_MAX, "File descriptors that may be open"),
-    Metric::gauge(THREADS, "Threads"),
-    Metric::gauge(STARTED, "When the process started, in seconds since 1970"),
-];
+    CPU = counter("process_cpu_seconds_total", "Processor time that the process has used, in whole seconds");
+    RESIDENT = gauge("process_resident_memory_bytes", "Memory that the process holds");
+    VIRTUAL = gauge("process_virtual_memory_bytes", "Address space that it has reserved");
+    VIRTUAL_MAX = gauge("process_virtual_memory_max_bytes",
+        "Address space that it may reserve; 0 if there is no limit");
+    FILES = gauge("process_open_fds", "File descriptors that are open");
+    FILES_MAX = gauge("process_max_fds", "File descriptors that may be open");
+    THREADS = gauge("process_threads", "Threads");
+    STARTED = gauge("process_start_time_seconds", "When the process started, in seconds since 1970");
+}
 
 /// Brings them up to date. What can't be read keeps its last value.
 pub(super) fn collect() {
