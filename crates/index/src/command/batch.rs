@@ -1,7 +1,7 @@
 //! Commands of batch jobs.
 
 use super::CommandBody;
-use super::family::{Payload, Scope, family};
+use super::family::{Payload, Scope, command, family};
 use crate::apply::{Applied, Context, batch};
 use crate::codec::wire;
 use crate::records::{BatchDefinition, BatchFailure, BatchId};
@@ -26,20 +26,9 @@ pub struct CreateBatchJob {
     /// What it does, and for whom.
     pub definition: BatchDefinition,
 }
-wire! { CreateBatchJob { id, operation, description, priority, definition } }
-
-impl Payload for CreateBatchJob {
-    const NUMBER: u8 = 140;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        batch::create(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
+command! {
+    CreateBatchJob { id, operation, description, priority, definition } = 140,
+    level: Four, scope: DirectoryGroup, adds_data: true => batch::create
 }
 
 /// Changes a job, if its status allows that.

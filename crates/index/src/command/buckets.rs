@@ -1,7 +1,7 @@
 //! Buckets: the directory of their names (group 0) and the incarnations that order versions.
 
 use super::ShareQuotas;
-use super::family::{Payload, Scope, family};
+use super::family::{Payload, Scope, command, family};
 use super::{CommandBody, CountUsage, Fields, Origin, PutAccountQuota, PutBucketQuota, SampleUsage};
 use crate::apply::{Applied, Context, buckets, locks};
 use crate::codec::{Malformed, Reader, Wire, Writer, wire};
@@ -140,16 +140,7 @@ pub struct ActivateBucket {
     /// The incarnation; another one under the name is left alone.
     pub bucket: BucketId,
 }
-wire! { ActivateBucket { name, bucket } }
-
-impl Payload for ActivateBucket {
-    const NUMBER: u8 = 3;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        buckets::activate(context, self)
-    }
-}
+command! { ActivateBucket { name, bucket } = 3, level: One, adds_data: false => buckets::activate }
 
 /// Closes an incarnation for good if it holds no version and no marker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -157,15 +148,9 @@ pub struct SealBucket {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { SealBucket { bucket } }
-
-impl Payload for SealBucket {
-    const NUMBER: u8 = 4;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        buckets::seal(context, self.bucket)
-    }
+command! {
+    SealBucket { bucket } = 4, level: One, adds_data: false
+        => |context, command| buckets::seal(context, command.bucket)
 }
 
 /// Gives a sealed bucket's name back (group 0).
@@ -176,16 +161,7 @@ pub struct RemoveBucket {
     /// The incarnation; another one under the name is left alone.
     pub bucket: BucketId,
 }
-wire! { RemoveBucket { name, bucket } }
-
-impl Payload for RemoveBucket {
-    const NUMBER: u8 = 5;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        buckets::remove(context, self)
-    }
-}
+command! { RemoveBucket { name, bucket } = 5, level: One, adds_data: false => buckets::remove }
 
 /// Cleans up one step of a sealed incarnation: aborts an upload, or removes the incarnation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,15 +169,9 @@ pub struct PurgeBucket {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { PurgeBucket { bucket } }
-
-impl Payload for PurgeBucket {
-    const NUMBER: u8 = 6;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        buckets::purge(context, self.bucket)
-    }
+command! {
+    PurgeBucket { bucket } = 6, level: One, adds_data: false
+        => |context, command| buckets::purge(context, command.bucket)
 }
 
 /// PutBucketVersioning.
@@ -260,6 +230,7 @@ wire! { PutBucketSetting { bucket, kind, value } without { known } }
 impl Payload for PutBucketSetting {
     const NUMBER: u8 = 14;
     const EXTENDED_NUMBER: u8 = 19;
+    const LEVEL: FormatLevel = FormatLevel::Two;
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
@@ -285,10 +256,6 @@ impl Payload for PutBucketSetting {
     fn adds_data(&self) -> bool {
         self.value.is_some()
     }
-
-    fn level(&self) -> FormatLevel {
-        if self.is_extended() { FormatLevel::Three } else { FormatLevel::Two }
-    }
 }
 
 /// PutObjectLockConfiguration: gives a bucket that keeps versions Object Lock, for good, and says which retention new
@@ -300,17 +267,4 @@ pub struct PutBucketLock {
     /// Its lock from now on.
     pub lock: BucketLock,
 }
-wire! { PutBucketLock { bucket, lock } }
-
-impl Payload for PutBucketLock {
-    const NUMBER: u8 = 15;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        locks::put_bucket_lock(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
-}
+command! { PutBucketLock { bucket, lock } = 15, level: Three, adds_data: false => locks::put_bucket_lock }

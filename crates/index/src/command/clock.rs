@@ -32,13 +32,10 @@ impl CommandBody {
 
 impl Payload for AdjustTime {
     const NUMBER: u8 = 171;
+    const LEVEL: FormatLevel = FormatLevel::Six;
     const ADDS_DATA: bool = false;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         clock::adjust(context, *self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Six
     }
 }

@@ -1,10 +1,8 @@
 //! The cluster: its nodes, its settings and where blobs belong.
 
-use super::family::{Payload, Scope, family};
+use super::family::{Payload, command, family};
 use super::{AdjustTime, AssignBucket, ChangeGroup, CommandBody, PlannedMove, SetGroupCount};
 use crate::apply::cluster::{self, nodes, placement};
-use crate::apply::{Applied, Context};
-use crate::codec::wire;
 use esker_types::{ClusterSettings, Fence, FormatLevel, NodeId, NodeInfo, NodeState, PlacementGroup};
 
 family! {
@@ -24,16 +22,8 @@ pub struct RegisterNode {
     /// What it says of itself.
     pub info: NodeInfo,
 }
-wire! { RegisterNode { node, info } }
-
-impl Payload for RegisterNode {
-    const NUMBER: u8 = 40;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        nodes::register(context, self)
-    }
+command! {
+    RegisterNode { node, info } = 40, level: One, scope: DirectoryGroup, adds_data: false => nodes::register
 }
 
 /// Changes a node's standing (group 0). `Active` and `Draining` may follow one another; `Lost` and `Removed` are final, but
@@ -45,16 +35,8 @@ pub struct SetNodeState {
     /// Its new state.
     pub state: NodeState,
 }
-wire! { SetNodeState { node, state } }
-
-impl Payload for SetNodeState {
-    const NUMBER: u8 = 41;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        nodes::set_state(context, self)
-    }
+command! {
+    SetNodeState { node, state } = 41, level: One, scope: DirectoryGroup, adds_data: false => nodes::set_state
 }
 
 /// Changes what all nodes must agree about (group 0).
@@ -63,16 +45,9 @@ pub struct SetClusterSettings {
     /// All settings.
     pub settings: ClusterSettings,
 }
-wire! { SetClusterSettings { settings } }
-
-impl Payload for SetClusterSettings {
-    const NUMBER: u8 = 42;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        cluster::set_settings(context, self.settings)
-    }
+command! {
+    SetClusterSettings { settings } = 42, level: One, scope: DirectoryGroup, adds_data: false
+        => |context, command| cluster::set_settings(context, command.settings)
 }
 
 /// Makes the placement groups (group 0). Only the first one counts.
@@ -81,16 +56,9 @@ pub struct CreatePlacement {
     /// The nodes of each group, by its number; at most [`CommandBody::PLACEMENTS_MAX`] groups.
     pub sets: Vec<Vec<NodeId>>,
 }
-wire! { CreatePlacement { sets } }
-
-impl Payload for CreatePlacement {
-    const NUMBER: u8 = 43;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        placement::create(context, &self.sets)
-    }
+command! {
+    CreatePlacement { sets } = 43, level: One, scope: DirectoryGroup, adds_data: false
+        => |context, command| placement::create(context, &command.sets)
 }
 
 /// Adds placement groups by splitting others in two, which moves no data (group 0; scale 16). Changes nothing if there are not
@@ -102,7 +70,10 @@ pub struct SplitPlacement {
     /// How many there are to be, as [`SplitPlacement::towards`] allows.
     pub to: u16,
 }
-wire! { SplitPlacement { from, to } }
+command! {
+    SplitPlacement { from, to } = 47, level: Five, scope: DirectoryGroup, adds_data: false
+        => |context, command| placement::split(context, *command)
+}
 
 impl SplitPlacement {
     /// The next step from one number of groups to a larger one; none if there is none. A step splits no group twice.
@@ -116,36 +87,15 @@ impl SplitPlacement {
     }
 }
 
-impl Payload for SplitPlacement {
-    const NUMBER: u8 = 47;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        placement::split(context, *self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
-
 /// Begins to move placement groups to other nodes, or moves them elsewhere half-way (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MovePlacement {
     /// The moves, at most [`CommandBody::PLACEMENTS_MAX`].
     pub moves: Vec<PlannedMove>,
 }
-wire! { MovePlacement { moves } }
-
-impl Payload for MovePlacement {
-    const NUMBER: u8 = 44;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        placement::start_moves(context, &self.moves)
-    }
+command! {
+    MovePlacement { moves } = 44, level: One, scope: DirectoryGroup, adds_data: false
+        => |context, command| placement::start_moves(context, &command.moves)
 }
 
 /// What a storage node has done for moves that go on (group 0). Of another epoch than the group's, or of a node that the
@@ -159,16 +109,9 @@ pub struct PlacementProgress {
     /// The groups of which it has every blob. At most [`CommandBody::PLACEMENTS_MAX`].
     pub copied: Vec<Fence>,
 }
-wire! { PlacementProgress { node, fenced, copied } }
-
-impl Payload for PlacementProgress {
-    const NUMBER: u8 = 45;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        placement::progress(context, self)
-    }
+command! {
+    PlacementProgress { node, fenced, copied } = 45, level: One, scope: DirectoryGroup, adds_data: false
+        => placement::progress
 }
 
 /// Lets the group write what this level has, from the next command on. It never goes back: a lower level changes nothing.
@@ -180,13 +123,7 @@ pub struct RaiseLevel {
     /// The new level.
     pub level: FormatLevel,
 }
-wire! { RaiseLevel { level } }
-
-impl Payload for RaiseLevel {
-    const NUMBER: u8 = 46;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        cluster::raise_level(context, self.level)
-    }
+command! {
+    RaiseLevel { level } = 46, level: One, adds_data: false
+        => |context, command| cluster::raise_level(context, command.level)
 }

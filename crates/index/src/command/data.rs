@@ -1,11 +1,11 @@
 //! Stored data: giving it up, reclaiming it, and repairing replicas of it.
 
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::{CommandBody, ReclaimStep};
 use crate::apply::{Applied, Context, data, deletions, holds, losses, repairs};
 use crate::codec::wire;
 use crate::records::LossState;
-use esker_types::{BlobId, DataId, FormatLevel, NodeId};
+use esker_types::{BlobId, DataId, NodeId};
 
 family! {
     /// Commands about stored data.
@@ -40,15 +40,9 @@ pub struct Condemn {
     /// The data ids, at most [`CommandBody::DATA_IDS_MAX`].
     pub data: Vec<DataId>,
 }
-wire! { Condemn { data } }
-
-impl Payload for Condemn {
-    const NUMBER: u8 = 9;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        data::condemn(context, &self.data)
-    }
+command! {
+    Condemn { data } = 9, level: One, adds_data: false
+        => |context, command| data::condemn(context, &command.data)
 }
 
 /// Reclaims one step of a garbage entry whose data is deleted on every replica. What earlier versions' logs hold; now
@@ -60,15 +54,9 @@ pub struct Reclaim {
     /// How many of its data ids were reclaimed before; another number changes nothing.
     pub reclaimed: u32,
 }
-wire! { Reclaim { entry, reclaimed } }
-
-impl Payload for Reclaim {
-    const NUMBER: u8 = 10;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        data::reclaim(context, &[ReclaimStep { entry: self.entry, reclaimed: self.reclaimed }])
-    }
+command! {
+    Reclaim { entry, reclaimed } = 10, level: One, adds_data: false
+        => |context, &Self { entry, reclaimed }| data::reclaim(context, &[ReclaimStep { entry, reclaimed }])
 }
 
 /// Reclaims one step each of several garbage entries whose deletion is confirmed or deferred on every replica; of the last ones less than
@@ -78,15 +66,9 @@ pub struct ReclaimSteps {
     /// The steps, at most [`CommandBody::RECLAIM_STEPS_MAX`].
     pub steps: Vec<ReclaimStep>,
 }
-wire! { ReclaimSteps { steps } }
-
-impl Payload for ReclaimSteps {
-    const NUMBER: u8 = 13;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        data::reclaim(context, &self.steps)
-    }
+command! {
+    ReclaimSteps { steps } = 13, level: One, adds_data: false
+        => |context, command| data::reclaim(context, &command.steps)
 }
 
 /// Leaves garbage to a node that has not confirmed its deletion, so that the entries can be reclaimed without it (scale 18).
@@ -99,20 +81,7 @@ pub struct DeferDeletions {
     /// The data that it may have. Any that these steps would not reclaim is skipped, so nothing but garbage is ever listed.
     pub data: Vec<DataId>,
 }
-wire! { DeferDeletions { steps, node, data } }
-
-impl Payload for DeferDeletions {
-    const NUMBER: u8 = 201;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        deletions::defer(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
+command! { DeferDeletions { steps, node, data } = 201, level: Five, adds_data: false => deletions::defer }
 
 /// Takes back deferred deletions: the node has carried them out, or has left for good.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,20 +91,7 @@ pub struct ForgetDeletions {
     /// The data ids, at most [`CommandBody::DATA_IDS_MAX`].
     pub data: Vec<DataId>,
 }
-wire! { ForgetDeletions { node, data } }
-
-impl Payload for ForgetDeletions {
-    const NUMBER: u8 = 202;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        deletions::forget(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
+command! { ForgetDeletions { node, data } = 202, level: Five, adds_data: false => deletions::forget }
 
 /// Takes back repair rows of a node: it has these data now, or nobody needs them any more.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -145,16 +101,7 @@ pub struct Repaired {
     /// The data ids, at most [`CommandBody::DATA_IDS_MAX`].
     pub data: Vec<DataId>,
 }
-wire! { Repaired { node, data } }
-
-impl Payload for Repaired {
-    const NUMBER: u8 = 11;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        repairs::repaired(context, self)
-    }
-}
+command! { Repaired { node, data } = 11, level: One, adds_data: false => repairs::repaired }
 
 /// Takes back one step of the repair rows of a node that is gone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -162,15 +109,9 @@ pub struct ForgetRepairs {
     /// The node.
     pub node: NodeId,
 }
-wire! { ForgetRepairs { node } }
-
-impl Payload for ForgetRepairs {
-    const NUMBER: u8 = 12;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        repairs::forget(context, self.node)
-    }
+command! {
+    ForgetRepairs { node } = 12, level: One, adds_data: false
+        => |context, command| repairs::forget(context, command.node)
 }
 
 /// Keeps what becomes garbage from now on from being collected.
@@ -179,7 +120,10 @@ pub struct HoldGarbage {
     /// A number that the holder chose at random.
     pub holder: u64,
 }
-wire! { HoldGarbage { holder } }
+command! {
+    HoldGarbage { holder } = 160, level: Four, adds_data: false
+        => |context, command| holds::hold(context, command.holder)
+}
 
 impl HoldGarbage {
     /// How long a hold lasts after it was taken or renewed.
@@ -188,38 +132,15 @@ impl HoldGarbage {
     pub const HOLDS_MAX: usize = 64;
 }
 
-impl Payload for HoldGarbage {
-    const NUMBER: u8 = 160;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        holds::hold(context, self.holder)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
-}
-
 /// Ends a hold on garbage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReleaseGarbage {
     /// A number that the holder chose at random.
     pub holder: u64,
 }
-wire! { ReleaseGarbage { holder } }
-
-impl Payload for ReleaseGarbage {
-    const NUMBER: u8 = 161;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        holds::release(context, self.holder)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
+command! {
+    ReleaseGarbage { holder } = 161, level: Four, adds_data: false
+        => |context, command| holds::release(context, command.holder)
 }
 
 /// Extends a hold on garbage. Refused if it has expired, since data may be gone by then.
@@ -228,19 +149,9 @@ pub struct RenewGarbageHold {
     /// A number that the holder chose at random.
     pub holder: u64,
 }
-wire! { RenewGarbageHold { holder } }
-
-impl Payload for RenewGarbageHold {
-    const NUMBER: u8 = 162;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        holds::renew(context, self.holder)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
+command! {
+    RenewGarbageHold { holder } = 162, level: Four, adds_data: false
+        => |context, command| holds::renew(context, command.holder)
 }
 
 /// Records that blobs were found unreadable, that they are readable again, or that the loss of their data is accepted.
@@ -252,22 +163,9 @@ pub struct RecordLoss {
     /// At most [`RecordLoss::BLOBS_MAX`].
     pub blobs: Vec<BlobId>,
 }
-wire! { RecordLoss { state, blobs } }
+command! { RecordLoss { state, blobs } = 200, level: Five, adds_data: false => losses::record }
 
 impl RecordLoss {
     /// Most blobs of one command. Each can change two rows.
     pub const BLOBS_MAX: usize = CommandBody::DATA_IDS_MAX / 2;
-}
-
-impl Payload for RecordLoss {
-    const NUMBER: u8 = 200;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        losses::record(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }

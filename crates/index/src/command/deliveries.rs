@@ -1,7 +1,7 @@
 //! Commands about a bucket's notifications and replication, and their deliveries (changes 7, 10, 28).
 
 use super::CommandBody;
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use crate::apply::{Applied, Context, deliveries, replication};
 use crate::codec::wire;
 use crate::records::{Failure, Position};
@@ -36,6 +36,7 @@ impl PutNotifications {
 
 impl Payload for PutNotifications {
     const NUMBER: u8 = 244;
+    const LEVEL: FormatLevel = FormatLevel::Five;
     const ADDS_DATA: bool = false;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
@@ -44,10 +45,6 @@ impl Payload for PutNotifications {
 
     fn adds_data(&self) -> bool {
         self.configuration.is_some()
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
     }
 }
 
@@ -80,6 +77,7 @@ impl PutReplication {
 
 impl Payload for PutReplication {
     const NUMBER: u8 = 249;
+    const LEVEL: FormatLevel = FormatLevel::Five;
     const ADDS_DATA: bool = false;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
@@ -88,10 +86,6 @@ impl Payload for PutReplication {
 
     fn adds_data(&self) -> bool {
         self.rules.is_some()
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
     }
 }
 
@@ -105,7 +99,9 @@ pub struct ChangeDelivery {
     /// What to do.
     pub change: DeliveryChange,
 }
-wire! { ChangeDelivery { bucket, target, change } }
+command! {
+    ChangeDelivery { bucket, target, change } = 245, level: Five, adds_data: false => deliveries::change
+}
 
 /// What to do with a delivery. Each adds one to its revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -188,17 +184,4 @@ wire! { enum ScanStep { 0 => Reached(cursor), 1 => Finished } }
 impl CopyReport {
     /// Most failures of a report.
     pub const FAILURES_MAX: usize = 10_000;
-}
-
-impl Payload for ChangeDelivery {
-    const NUMBER: u8 = 245;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        deliveries::change(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }

@@ -1,6 +1,6 @@
 //! Changes to the encryption of versions that exist. Clients see the same versions before and after.
 
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::stripes::{read_stripes_field, with_stripes};
 use super::{CommandBody, Fields, NewData, Target};
 use crate::apply::{Applied, Context, encryption};
@@ -20,7 +20,7 @@ pub struct Rewrap {
     /// At most [`Rewrap::ENVELOPES_MAX`].
     pub envelopes: Vec<NewEnvelope>,
 }
-wire! { Rewrap { envelopes } }
+command! { Rewrap { envelopes } = 104, level: Four, adds_data: false => encryption::rewrap }
 
 impl Rewrap {
     /// Most envelopes that one command replaces.
@@ -51,19 +51,6 @@ pub enum EnvelopeHolder {
 }
 wire! { enum EnvelopeHolder { 0 => Version(sequence), 1 => Upload(upload) } }
 
-impl Payload for Rewrap {
-    const NUMBER: u8 = 104;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        encryption::rewrap(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
-}
-
 /// Replaces the data of an unencrypted version with the same bytes, encrypted as one stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncryptVersion {
@@ -88,6 +75,7 @@ const PLAIN: u8 = 1;
 
 impl Payload for EncryptVersion {
     const NUMBER: u8 = 105;
+    const LEVEL: FormatLevel = FormatLevel::Four;
     const ADDS_DATA: bool = true;
 
     fn fields(&self) -> Fields {
@@ -104,10 +92,6 @@ impl Payload for EncryptVersion {
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         encryption::encrypt_version(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
     }
 
     fn new_data(&self) -> Vec<(DataId, u64)> {

@@ -1,11 +1,10 @@
 //! The settings for erasure coding, and reports on its progress.
 
-use super::family::{Payload, Scope};
+use super::family::command;
 use crate::apply::cluster::erasure;
-use crate::apply::{Applied, Context, stripes};
-use crate::codec::wire;
+use crate::apply::stripes;
 use crate::records::ReportSource;
-use esker_types::{ErasureMode, FormatLevel, NodeId, Timestamp};
+use esker_types::{ErasureMode, NodeId, Timestamp};
 use std::time::Duration;
 
 /// Changes the [`ErasureSettings`](esker_types::ErasureSettings) that are given, and leaves the others.
@@ -22,20 +21,9 @@ pub struct SetErasure {
     /// The time of an `erasure run`.
     pub run_at: Option<Timestamp>,
 }
-wire! { SetErasure { mode, after, bytes_per_second, paused, run_at } }
-
-impl Payload for SetErasure {
-    const NUMBER: u8 = 224;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        erasure::set(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
+command! {
+    SetErasure { mode, after, bytes_per_second, paused, run_at } = 224,
+    level: Five, scope: DirectoryGroup, adds_data: false => erasure::set
 }
 
 /// Replaces the report of a source. A node's report goes when the node is removed.
@@ -46,25 +34,14 @@ pub struct PutReport {
     /// At most [`PutReport::FIGURES_MAX`].
     pub figures: Vec<(u8, u64)>,
 }
-wire! { PutReport { source, figures } }
+command! {
+    PutReport { source, figures } = 225, level: Five, scope: DirectoryGroup, adds_data: false
+        => erasure::put_report
+}
 
 impl PutReport {
     /// Most figures of one report.
     pub const FIGURES_MAX: usize = 64;
-}
-
-impl Payload for PutReport {
-    const NUMBER: u8 = 225;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        erasure::put_report(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }
 
 /// Has a further group refuse new shards on a node that is about to be removed. `NodeInUse` if it has any there (scale 9).
@@ -73,22 +50,12 @@ pub struct BanShards {
     /// The node.
     pub node: NodeId,
 }
-wire! { BanShards { node } }
+command! {
+    BanShards { node } = 226, level: Five, adds_data: false
+        => |context, command| stripes::ban(context, command.node)
+}
 
 impl BanShards {
     /// How long the ban lasts. It ends by itself, since the removal may fail and the node stay.
     pub const LIFETIME_MILLIS: u64 = 120_000;
-}
-
-impl Payload for BanShards {
-    const NUMBER: u8 = 226;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        stripes::ban(context, self.node)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }

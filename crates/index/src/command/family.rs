@@ -1,6 +1,6 @@
 //! What every kind of command says about itself.
 //!
-//! A new kind is a payload with its `wire!` and `impl`, a line in its family and a handler in `apply`.
+//! A new kind is a payload with its `command!`, its name in its family and a handler in `apply`.
 
 use super::{CommandBody, Fields};
 use crate::apply::{Applied, Context, refuse};
@@ -25,6 +25,8 @@ pub(crate) trait Payload: Wire + Into<CommandBody> {
     const EXTENDED_NUMBER: u8 = 0;
     /// Its number if it is about encrypted data, which level 4 added. 0 if it never is.
     const ENCRYPTED_NUMBER: u8 = 0;
+    /// The level that introduced it.
+    const LEVEL: FormatLevel = FormatLevel::One;
     /// The groups that take it.
     const SCOPE: Scope = Scope::AnyGroup;
     /// Whether the index grows by it as far as a client decides, so that a nearly full disk refuses it. Commands that free
@@ -83,7 +85,7 @@ pub(crate) trait Payload: Wire + Into<CommandBody> {
         } else {
             FormatLevel::One
         };
-        of_fields.max(self.checksum_level().unwrap_or_default())
+        Self::LEVEL.max(of_fields).max(self.checksum_level().unwrap_or_default())
     }
 
     /// The level that its checksums need, if it has any.
@@ -97,6 +99,33 @@ pub(crate) trait Payload: Wire + Into<CommandBody> {
         Vec::new()
     }
 }
+
+/// Declares a command: its fields as for `wire!`, the constants of its [`Payload`], and its handler, which takes the
+/// context and the command. A command that overrides a method of [`Payload`] has a `wire!` and an `impl` instead.
+macro_rules! command {
+    (
+        $name:ident $fields:tt = $number:literal,
+        level: $level:ident, $(scope: $scope:ident,)? adds_data: $adds_data:literal => $handler:expr
+    ) => {
+        const _: () = {
+            use $crate::codec::wire;
+            wire! { $name $fields }
+        };
+
+        impl $crate::command::family::Payload for $name {
+            const NUMBER: u8 = $number;
+            const LEVEL: esker_types::FormatLevel = esker_types::FormatLevel::$level;
+            $(const SCOPE: $crate::command::family::Scope = $crate::command::family::Scope::$scope;)?
+            const ADDS_DATA: bool = $adds_data;
+
+            fn apply(&self, context: &mut $crate::apply::Context<'_>) -> $crate::apply::Applied {
+                let handler: fn(&mut $crate::apply::Context<'_>, &Self) -> $crate::apply::Applied = $handler;
+                handler(context, self)
+            }
+        }
+    };
+}
+pub(super) use command;
 
 /// Applies a command where it belongs.
 pub(super) fn run<P: Payload>(payload: &P, context: &mut Context<'_>) -> Applied {
@@ -170,7 +199,7 @@ macro_rules! family {
                 }
             }
 
-            pub(super) fn apply(&self, context: &mut Context<'_>) -> Applied {
+            pub(super) fn apply(&self, context: &mut $crate::apply::Context<'_>) -> $crate::apply::Applied {
                 match self {
                     $($family::$payload(payload) => $crate::command::family::run(payload, context),)+
                 }

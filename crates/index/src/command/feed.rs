@@ -1,11 +1,11 @@
 //! Commands about change feeds and their readers (changes 2, 4).
 
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::{CommandBody, Expected, Governance, ObjectCommand, UndoCommand, UploadCommand, VersionCommand};
-use crate::apply::{Applied, Context, feed, readers};
+use crate::apply::{feed, readers};
 use crate::codec::wire;
 use crate::records::{Cause, Position};
-use esker_types::{BucketId, FormatLevel};
+use esker_types::BucketId;
 
 family! {
     /// Commands about change feeds.
@@ -26,7 +26,10 @@ pub struct ChangeReader {
     /// What to do.
     pub change: ReaderChange,
 }
-wire! { ChangeReader { bucket, name, caller, may_change_others, change } }
+command! {
+    ChangeReader { bucket, name, caller, may_change_others, change } = 241, level: Five, adds_data: false
+        => readers::change
+}
 
 /// What to do with a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,19 +56,6 @@ wire! { enum ReaderChange {
     4 => AddMirror,
 } }
 
-impl Payload for ChangeReader {
-    const NUMBER: u8 = 241;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        readers::change(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
-
 /// Opens a feed if need be, and keeps it open for a while. Clients that follow it without a reader share this one lease, so
 /// they leave nothing behind.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,20 +65,7 @@ pub struct LeaseFeed {
     /// For how long from now. A lease that ends later stays as it is.
     pub seconds: u32,
 }
-wire! { LeaseFeed { bucket, seconds } }
-
-impl Payload for LeaseFeed {
-    const NUMBER: u8 = 242;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        feed::lease(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
+command! { LeaseFeed { bucket, seconds } = 242, level: Five, adds_data: false => feed::lease }
 
 /// One step of a feed's upkeep: expires the readers that lag too long, and deletes old changes that all others have passed. A
 /// feed with neither an active reader nor a lease loses all its changes, and then closes.
@@ -99,24 +76,11 @@ pub struct TrimFeed {
     /// The age from which a change is old. On a nearly full disk, no reader may lag longer than this.
     pub keep_seconds: u32,
 }
-wire! { TrimFeed { bucket, keep_seconds } }
+command! { TrimFeed { bucket, keep_seconds } = 243, level: Five, adds_data: false => feed::trim }
 
 impl TrimFeed {
     /// Most changes that one command deletes.
     pub const CHANGES_MAX: usize = 800;
-}
-
-impl Payload for TrimFeed {
-    const NUMBER: u8 = 243;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        feed::trim(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }
 
 impl CommandBody {

@@ -1,10 +1,10 @@
 //! Commands about forks (snapshots 12 to 15). All but the last need [`Guard::Filler`](super::Guard::Filler).
 
 use super::CommandBody;
-use super::family::{Payload, family};
-use crate::apply::{Applied, Context, forks};
+use super::family::{Payload, command, family};
+use crate::apply::forks;
 use crate::codec::wire;
-use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
+use esker_types::{BucketId, ObjectKey, Sequence};
 
 family! {
     /// Commands about forks.
@@ -23,19 +23,8 @@ pub struct StartFork {
     /// When the fork expires, from now.
     pub keep_seconds: Option<u32>,
 }
-wire! { StartFork { bucket, source, at, keep_seconds } }
-
-impl Payload for StartFork {
-    const NUMBER: u8 = 182;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        forks::start(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
+command! {
+    StartFork { bucket, source, at, keep_seconds } = 182, level: Five, adds_data: true => forks::start
 }
 
 /// Gives a fork objects of its source, which share their data. Each has its own outcome: `DateTaken` if the fork has it
@@ -49,7 +38,7 @@ pub struct ShareVersions {
     /// The unique id of the fork's creator.
     pub author: Option<String>,
 }
-wire! { ShareVersions { bucket, versions, author } }
+command! { ShareVersions { bucket, versions, author } = 183, level: Five, adds_data: true => forks::share }
 
 /// A present or kept version of a fork's source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,19 +57,6 @@ impl ShareVersions {
     pub const VERSIONS_MAX: usize = 80;
 }
 
-impl Payload for ShareVersions {
-    const NUMBER: u8 = 183;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        forks::share(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
-
 /// Deletes a fork with all that it holds. `PreconditionFailed` unless it has expired, or its job was cancelled, is missing or has
 /// stood still for a day.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,17 +64,7 @@ pub struct DiscardFork {
     /// The fork.
     pub bucket: BucketId,
 }
-wire! { DiscardFork { bucket } }
-
-impl Payload for DiscardFork {
-    const NUMBER: u8 = 184;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        forks::discard(context, self.bucket)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
+command! {
+    DiscardFork { bucket } = 184, level: Five, adds_data: false
+        => |context, command| forks::discard(context, command.bucket)
 }

@@ -1,11 +1,10 @@
 //! Commands about the further Raft groups, which group 0 lists (scale 1, 2, 25).
 
-use super::family::{Payload, Scope};
+use super::family::command;
 use crate::apply::cluster::groups;
-use crate::apply::{Applied, Context};
 use crate::codec::wire;
 use crate::records::{Bare, GroupCount};
-use esker_types::{BucketName, FormatLevel, GroupId, NodeId};
+use esker_types::{BucketName, GroupId, NodeId};
 
 /// Says how many groups should take new buckets. A lower number removes none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,20 +12,9 @@ pub struct SetGroupCount {
     /// How many.
     pub count: GroupCount,
 }
-wire! { SetGroupCount { count as Bare } }
-
-impl Payload for SetGroupCount {
-    const NUMBER: u8 = 51;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        groups::set_count(context, self.count)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
+command! {
+    SetGroupCount { count as Bare } = 51, level: Five, scope: DirectoryGroup, adds_data: false
+        => |context, command| groups::set_count(context, command.count)
 }
 
 /// Changes the entry of a further group. `PreconditionFailed` if its epoch is another, or its phase forbids the change.
@@ -39,7 +27,10 @@ pub struct ChangeGroup {
     /// The change.
     pub change: GroupChange,
 }
-wire! { ChangeGroup { group, epoch, change } }
+command! {
+    ChangeGroup { group, epoch, change } = 52, level: Five, scope: DirectoryGroup, adds_data: false
+        => groups::change
+}
 
 impl ChangeGroup {
     /// The highest id of a group.
@@ -64,20 +55,6 @@ pub enum GroupChange {
 }
 wire! { enum GroupChange { 0 => Plan(wanted), 1 => Report { voters, learners }, 2 => Abandon } }
 
-impl Payload for ChangeGroup {
-    const NUMBER: u8 = 52;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        groups::change(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
-
 /// Chooses the group of a bucket. `BucketAlreadyExists` if the name is taken, unless the choice is cleared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignBucket {
@@ -86,7 +63,9 @@ pub struct AssignBucket {
     /// Where it goes.
     pub to: GroupChoice,
 }
-wire! { AssignBucket { name, to } }
+command! {
+    AssignBucket { name, to } = 53, level: Five, scope: DirectoryGroup, adds_data: true => groups::assign
+}
 
 /// Where a bucket goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,17 +78,3 @@ pub enum GroupChoice {
     Group(GroupId),
 }
 wire! { enum GroupChoice { 0 => Any, 1 => Own, 2 => Group(group) } }
-
-impl Payload for AssignBucket {
-    const NUMBER: u8 = 53;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        groups::assign(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}

@@ -2,11 +2,9 @@
 //! can change without a new format level.
 
 use super::CommandBody;
-use super::family::{Payload, Scope, family};
-use crate::apply::{Applied, Context, identities};
-use crate::codec::wire;
+use super::family::{Payload, command, family};
+use crate::apply::identities;
 use bytes::Bytes;
-use esker_types::FormatLevel;
 
 family! {
     /// Commands about identities.
@@ -26,20 +24,9 @@ pub struct ChangeIdentities {
     /// 1 to [`CommandBody::IDENTITY_NAME_BYTES_MAX`] and values of up to [`CommandBody::IDENTITY_BYTES_MAX`] bytes.
     pub changes: Vec<(String, Option<Bytes>)>,
 }
-wire! { ChangeIdentities { known, changes } }
-
-impl Payload for ChangeIdentities {
-    const NUMBER: u8 = 50;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    /// A full disk must not keep anybody from taking access away, which mostly rewrites rows, nor from signing in with an MFA
-    /// device to free space, which uses up a code. `iam` limits how many identities there are.
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        identities::change(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
+command! {
+    ChangeIdentities { known, changes } = 50, level: Three, scope: DirectoryGroup,
+    // A full disk must not keep anybody from taking access away, which mostly rewrites rows, nor from signing
+    // in with an MFA device to free space, which uses up a code. `iam` limits how many identities there are.
+    adds_data: false => identities::change
 }

@@ -1,6 +1,6 @@
 //! Filling a bucket with versions as another store had them (import 34, 35). Both commands need [`Guard::Filler`].
 
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::stripes::{STRIPES, read_stripes_field, with_stripes};
 use super::values::{attachment_fields, read_attachment_field};
 use super::{
@@ -85,6 +85,7 @@ impl WriteVersion {
 
 impl Payload for WriteVersion {
     const NUMBER: u8 = 231;
+    const LEVEL: FormatLevel = FormatLevel::Five;
     const ADDS_DATA: bool = true;
 
     fn fields(&self) -> Fields {
@@ -102,10 +103,6 @@ impl Payload for WriteVersion {
         import::write_version(context, self)
     }
 
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-
     fn new_data(&self) -> Vec<(DataId, u64)> {
         self.stored().map_or_else(Vec::new, |(stored, length)| stored.new_data(length))
     }
@@ -118,19 +115,9 @@ pub struct FinishFilling {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { FinishFilling { bucket } }
-
-impl Payload for FinishFilling {
-    const NUMBER: u8 = 232;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        import::finish(context, self.bucket)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
+command! {
+    FinishFilling { bucket } = 232, level: Five, adds_data: false
+        => |context, command| import::finish(context, command.bucket)
 }
 
 impl CommandBody {

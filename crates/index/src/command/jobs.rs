@@ -77,6 +77,7 @@ wire! { enum ChangeJob { 0 => Step(step), 1 => Renew(job), 2 => State { job, rev
 
 impl Payload for StartJob {
     const NUMBER: u8 = 210;
+    const LEVEL: FormatLevel = FormatLevel::Five;
     // A job may be the way to free space.
     const ADDS_DATA: bool = false;
 
@@ -94,14 +95,11 @@ impl Payload for StartJob {
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         jobs::start(context, self)
     }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }
 
 impl Payload for ChangeJob {
     const NUMBER: u8 = 211;
+    const LEVEL: FormatLevel = FormatLevel::Five;
     const ADDS_DATA: bool = false;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
@@ -112,9 +110,5 @@ impl Payload for ChangeJob {
                 jobs::set_state(context, *job, *revision, state, creator.as_ref())
             }
         }
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
     }
 }

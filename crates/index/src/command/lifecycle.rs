@@ -1,11 +1,10 @@
 //! What the lifecycle of versions needs beside the commands that remove them.
 
 use super::CommandBody;
-use super::family::{Payload, family};
-use crate::apply::{Applied, Context, lifecycle};
-use crate::codec::wire;
+use super::family::{Payload, command, family};
+use crate::apply::lifecycle;
 use crate::records::LifecycleWalk;
-use esker_types::{BucketId, FormatLevel};
+use esker_types::BucketId;
 
 family! {
     /// Commands about lifecycle rules.
@@ -20,17 +19,4 @@ pub struct PutLifecycleWalk {
     /// The walk as it is now.
     pub walk: LifecycleWalk,
 }
-wire! { PutLifecycleWalk { bucket, walk } }
-
-impl Payload for PutLifecycleWalk {
-    const NUMBER: u8 = 81;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        lifecycle::put_walk(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
-}
+command! { PutLifecycleWalk { bucket, walk } = 81, level: Three, adds_data: false => lifecycle::put_walk }

@@ -2,7 +2,7 @@
 //! [`Keeping::FOREVER`](crate::records::Keeping::FOREVER) everything.
 
 use super::CommandBody;
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use crate::apply::mirrors::{self, steps};
 use crate::apply::{Applied, Context};
 use crate::codec::wire;
@@ -30,19 +30,9 @@ pub struct StartMirror {
     /// Most bytes that it fetches in a second.
     pub rate: Option<u64>,
 }
-wire! { StartMirror { bucket, source, state, keep_seconds, rate } }
-
-impl Payload for StartMirror {
-    const NUMBER: u8 = 190;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        mirrors::start(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
+command! {
+    StartMirror { bucket, source, state, keep_seconds, rate } = 190, level: Five, adds_data: true
+        => mirrors::start
 }
 
 /// Changes a bucket's role, or steers its mirroring.
@@ -223,6 +213,7 @@ wire! { enum MirrorStep {
 
 impl Payload for AdvanceMirror {
     const NUMBER: u8 = 192;
+    const LEVEL: FormatLevel = FormatLevel::Five;
     const ADDS_DATA: bool = true;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
@@ -236,9 +227,5 @@ impl Payload for AdvanceMirror {
             MirrorStep::Replay { changes, .. } => changes.iter().any(|change| change.version.is_some()),
             MirrorStep::Settings(..) | MirrorStep::Copy { .. } => true,
         }
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
     }
 }

@@ -1,9 +1,9 @@
 //! Many versions at once, each as long as it is what the proposer saw: how buckets are emptied, and how lifecycle acts.
 
-use super::family::Payload;
-use crate::apply::{Applied, Context, removals};
+use super::family::command;
+use crate::apply::removals;
 use crate::codec::wire;
-use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId};
+use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
 
 /// Removes versions and delete markers for good. What no longer is as expected stays, and so does what is locked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub struct RemoveVersions {
     /// What goes, at most [`REMOVALS_MAX`](super::CommandBody::REMOVALS_MAX) versions of all keys together.
     pub keys: Vec<KeyRemovals>,
 }
-wire! { RemoveVersions { bucket, keys } }
+command! { RemoveVersions { bucket, keys } = 73, level: Three, adds_data: false => removals::remove }
 
 /// The versions of one key that are to go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,19 +55,6 @@ pub enum Expected {
 }
 wire! { enum Expected { 0 => Id(id), 1 => Noncurrent { successor }, 2 => Newest } }
 
-impl Payload for RemoveVersions {
-    const NUMBER: u8 = 73;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        removals::remove(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
-}
-
 /// Deletes keys as DeleteObject does that names no version, each only as long as the expected object is its current one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpireObjects {
@@ -78,17 +65,6 @@ pub struct ExpireObjects {
     /// For the version ids of the delete markers.
     pub entropy: u64,
 }
-wire! { ExpireObjects { bucket, entropy, objects } }
-
-impl Payload for ExpireObjects {
-    const NUMBER: u8 = 74;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        removals::expire(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
+command! {
+    ExpireObjects { bucket, entropy, objects } = 74, level: Three, adds_data: false => removals::expire
 }

@@ -1,7 +1,7 @@
 //! Commands about snapshots and kept versions (snapshots 1 to 11).
 
 use super::CommandBody;
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use crate::apply::{Applied, Context, kept, snapshots};
 use crate::codec::wire;
 use crate::erase::ErasePlan;
@@ -109,24 +109,14 @@ pub struct ReleaseKept {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { ReleaseKept { bucket } }
+command! {
+    ReleaseKept { bucket } = 181, level: Five, adds_data: false
+        => |context, command| kept::release(context, command.bucket, None)
+}
 
 impl ReleaseKept {
     /// Most versions that one command examines or erases.
     pub const VERSIONS_MAX: usize = 150;
-}
-
-impl Payload for ReleaseKept {
-    const NUMBER: u8 = 181;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        kept::release(context, self.bucket, None)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }
 
 /// [`ReleaseKept`] with the findings of [`PlanRelease`](crate::query::PlanRelease), which bound its work. What a pin shows never
@@ -140,17 +130,7 @@ pub struct ReleasePlanned {
     /// The next kept versions, by the sequences that removed them, and whether a pin shows each.
     pub shown: Vec<(Sequence, bool)>,
 }
-wire! { ReleasePlanned { bucket, pins, shown } }
-
-impl Payload for ReleasePlanned {
-    const NUMBER: u8 = 185;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        kept::release(context, self.bucket, Some(self))
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Six
-    }
+command! {
+    ReleasePlanned { bucket, pins, shown } = 185, level: Six, adds_data: false
+        => |context, command| kept::release(context, command.bucket, Some(command))
 }

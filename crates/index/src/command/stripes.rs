@@ -1,7 +1,7 @@
 //! Stripes: staging them during an upload, changing them, and dropping them with their data.
 
 use super::BanShards;
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::{CommandBody, Fields, PutReport, ReclaimStep, SetErasure, StoredData};
 use crate::apply::{Applied, Context, staging, stripes};
 use crate::codec::{Malformed, Reader, encoding, wire};
@@ -93,16 +93,13 @@ wire! { SetStripes { changes } }
 
 impl Payload for SetStripes {
     const NUMBER: u8 = 220;
+    const LEVEL: FormatLevel = FormatLevel::Five;
 
     // Repairs must continue on a full disk, and coding frees space.
     const ADDS_DATA: bool = false;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         stripes::set(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
     }
 
     fn new_data(&self) -> Vec<(DataId, u64)> {
@@ -124,15 +121,12 @@ wire! { StageStripes { data, length, stripes } }
 
 impl Payload for StageStripes {
     const NUMBER: u8 = 221;
+    const LEVEL: FormatLevel = FormatLevel::Five;
 
     const ADDS_DATA: bool = true;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         staging::stage(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
     }
 
     // Not the data itself: the refused command may be a late copy, of an upload that is still running.
@@ -149,20 +143,7 @@ pub struct DiscardStaged {
     /// Only data whose last stripes were staged before this, by the group's logical time.
     pub before: Timestamp,
 }
-wire! { DiscardStaged { data, before } }
-
-impl Payload for DiscardStaged {
-    const NUMBER: u8 = 222;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        staging::discard_abandoned(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
+command! { DiscardStaged { data, before } = 222, level: Five, adds_data: false => staging::discard_abandoned }
 
 /// Drops stripes of the data that a [`ReclaimSteps`](super::ReclaimSteps) with the same steps would reclaim, up to
 /// [`CommandBody::SHARDS_MAX`] shards at a time (erasure 16). See
@@ -174,20 +155,7 @@ pub struct DropStripes {
     /// Where the previous command with these steps stopped, so that no scan steps over the rows that it deleted.
     pub from: Option<BlobId>,
 }
-wire! { DropStripes { steps, from } }
-
-impl Payload for DropStripes {
-    const NUMBER: u8 = 223;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        stripes::drop_garbage(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
+command! { DropStripes { steps, from } = 223, level: Five, adds_data: false => stripes::drop_garbage }
 
 encoding! {
     /// A chunk's number and the bare fields of its stripe.

@@ -1,7 +1,7 @@
 //! Commands about targets and the messages of queues (changes 11–13).
 
 use super::CommandBody;
-use super::family::{Payload, Scope, family};
+use super::family::{Payload, Scope, command, family};
 use crate::apply::{Applied, Context, queues, targets};
 use crate::codec::{encoding, wire};
 use crate::records::{ExternalTarget, QueueAttributes, Receipt};
@@ -21,7 +21,10 @@ pub struct ChangeTarget {
     /// What to do.
     pub change: TargetChange,
 }
-wire! { ChangeTarget { target, change } }
+command! {
+    ChangeTarget { target, change } = 246, level: Five, scope: DirectoryGroup, adds_data: false
+        => targets::change
+}
 
 /// What to do with a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,20 +60,6 @@ wire! { enum TargetChange {
     5 => PurgeQueue,
     6 => DeleteQueue,
 } }
-
-impl Payload for ChangeTarget {
-    const NUMBER: u8 = 246;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        targets::change(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}
 
 /// Changes the messages of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,6 +109,7 @@ impl ChangeQueue {
 
 impl Payload for ChangeQueue {
     const NUMBER: u8 = 247;
+    const LEVEL: FormatLevel = FormatLevel::Five;
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = false;
 
@@ -130,29 +120,14 @@ impl Payload for ChangeQueue {
     fn adds_data(&self) -> bool {
         matches!(self.change, QueueChange::Send(_))
     }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
 }
 
 /// One step of deleting the messages of queues that were purged or deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SweepQueues;
-wire! { SweepQueues {} }
-
-impl Payload for SweepQueues {
-    const NUMBER: u8 = 248;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        queues::sweep(context)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
+command! {
+    SweepQueues {} = 248, level: Five, scope: DirectoryGroup, adds_data: false
+        => |context, _| queues::sweep(context)
 }
 
 encoding! {

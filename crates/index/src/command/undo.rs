@@ -1,10 +1,10 @@
 //! Taking keys back to what they held (undo 12, 13).
 
 use super::CommandBody;
-use super::family::Payload;
-use crate::apply::{Applied, Context, undo};
+use super::family::command;
+use crate::apply::undo;
 use crate::codec::wire;
-use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
+use esker_types::{BucketId, ObjectKey, Sequence};
 
 /// Takes up to [`UNDO_KEYS_MAX`](CommandBody::UNDO_KEYS_MAX) keys back to an earlier state, by new versions: it removes none.
 /// Keys that were written meanwhile are left alone.
@@ -19,7 +19,7 @@ pub struct UndoKeys {
     /// For the version ids.
     pub entropy: u64,
 }
-wire! { UndoKeys { bucket, keys, author, entropy } }
+command! { UndoKeys { bucket, keys, author, entropy } = 80, level: Three, adds_data: true => undo::apply }
 
 /// A key that is to be taken back.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,19 +32,6 @@ pub struct UndoneKey {
     pub restored: Option<Sequence>,
 }
 wire! { UndoneKey { key, expected, restored } }
-
-impl Payload for UndoKeys {
-    const NUMBER: u8 = 80;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        undo::apply(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
-}
 
 impl CommandBody {
     /// Most keys that one command takes back.

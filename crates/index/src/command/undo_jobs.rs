@@ -1,12 +1,11 @@
 //! Undo jobs (undo 14), and how a bucket keeps its history (undo 3, 12).
 
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::{CommandBody, UndoKeys};
-use crate::apply::{Applied, Context, past, undo_jobs};
-use crate::codec::wire;
+use crate::apply::{past, undo_jobs};
 use crate::records::{UndoEffect, UndoSpec, UndoState};
 use bytes::Bytes;
-use esker_types::{BucketId, FormatLevel};
+use esker_types::BucketId;
 
 family! {
     /// Commands about undo jobs and the history that they rely on.
@@ -22,7 +21,7 @@ pub struct StartUndo {
     /// What the job is to do.
     pub spec: UndoSpec,
 }
-wire! { StartUndo { bucket, spec } }
+command! { StartUndo { bucket, spec } = 120, level: Four, adds_data: true => undo_jobs::start }
 
 /// Takes keys back and moves a job's position, both or neither. `PreconditionFailed` if the job has changed since the batch was
 /// planned, so that nothing is done twice.
@@ -39,7 +38,9 @@ pub struct UndoBatch {
     /// The job's next position; none if it is done.
     pub next: Option<String>,
 }
-wire! { UndoBatch { job, revision, undo, effects, next } }
+command! {
+    UndoBatch { job, revision, undo, effects, next } = 121, level: Four, adds_data: true => undo_jobs::batch
+}
 
 /// Pauses, resumes or cancels a job. `PreconditionFailed` if it has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +56,10 @@ pub struct SetUndoState {
     /// Newer credentials of its creator.
     pub creator: Option<Bytes>,
 }
-wire! { SetUndoState { bucket, job, revision, state, creator } }
+command! {
+    SetUndoState { bucket, job, revision, state, creator } = 122, level: Four, adds_data: false
+        => undo_jobs::set_state
+}
 
 /// Changes how a bucket keeps its history. What is not given stays.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,56 +71,6 @@ pub struct PutHistory {
     /// Whether lifecycle rules are paused.
     pub is_lifecycle_paused: Option<bool>,
 }
-wire! { PutHistory { bucket, days, is_lifecycle_paused } }
-
-impl Payload for StartUndo {
-    const NUMBER: u8 = 120;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        undo_jobs::start(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
-}
-
-impl Payload for UndoBatch {
-    const NUMBER: u8 = 121;
-    const ADDS_DATA: bool = true;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        undo_jobs::batch(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
-}
-
-impl Payload for SetUndoState {
-    const NUMBER: u8 = 122;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        undo_jobs::set_state(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
-}
-
-impl Payload for PutHistory {
-    const NUMBER: u8 = 123;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        past::put_history(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
+command! {
+    PutHistory { bucket, days, is_lifecycle_paused } = 123, level: Four, adds_data: false => past::put_history
 }

@@ -1,6 +1,6 @@
 //! Multipart uploads.
 
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::stripes::{read_stripes_field, with_stripes};
 use super::values::{attachment_fields, read_attachment_field};
 use super::{Attachments, CommandBody, CompletePart, Fields, StoredData, Target};
@@ -208,16 +208,7 @@ pub struct AbortUpload {
     /// The upload.
     pub upload: UploadId,
 }
-wire! { AbortUpload { target, upload } }
-
-impl Payload for AbortUpload {
-    const NUMBER: u8 = 33;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        uploads::abort(context, self)
-    }
-}
+command! { AbortUpload { target, upload } = 33, level: One, adds_data: false => uploads::abort }
 
 encoding! {
     /// A part's data: none, complete, or with late replicas.

@@ -1,9 +1,9 @@
 //! What buckets hold, and how much they may.
 
-use super::family::Payload;
-use crate::apply::{Applied, Context, account_quota, count_usage, usage};
+use super::family::command;
+use crate::apply::{account_quota, count_usage, usage};
 use crate::codec::wire;
-use esker_types::{BucketId, FormatLevel, Timestamp};
+use esker_types::{BucketId, Timestamp};
 
 /// Counts a part of what a bucket held before its group counted usage. To be repeated until it is finished.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,20 +11,7 @@ pub struct CountUsage {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { CountUsage { bucket } }
-
-impl Payload for CountUsage {
-    const NUMBER: u8 = 28;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        count_usage::count(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
-}
+command! { CountUsage { bucket } = 28, level: Three, adds_data: false => count_usage::count }
 
 /// Limits the bytes of a bucket: of all of its versions and unfinished uploads together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,20 +21,7 @@ pub struct PutBucketQuota {
     /// Most bytes from now on; none for no limit.
     pub quota: Option<u64>,
 }
-wire! { PutBucketQuota { bucket, quota } }
-
-impl Payload for PutBucketQuota {
-    const NUMBER: u8 = 29;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        usage::put_quota(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
-}
+command! { PutBucketQuota { bucket, quota } = 29, level: Three, adds_data: false => usage::put_quota }
 
 /// Adds what a bucket holds now to its history, unless the day has a sample already.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,20 +31,7 @@ pub struct SampleUsage {
     /// When the day began.
     pub day: Timestamp,
 }
-wire! { SampleUsage { bucket, day } }
-
-impl Payload for SampleUsage {
-    const NUMBER: u8 = 170;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        usage::sample(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
-}
+command! { SampleUsage { bucket, day } = 170, level: Four, adds_data: false => usage::sample }
 
 /// Limits the bytes of all of an account's buckets together. Further groups follow group 0 by [`ShareQuotas`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,20 +41,7 @@ pub struct PutAccountQuota {
     /// Most bytes from now on; none for no limit.
     pub quota: Option<u64>,
 }
-wire! { PutAccountQuota { owner, quota } }
-
-impl Payload for PutAccountQuota {
-    const NUMBER: u8 = 143;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        account_quota::put(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Four
-    }
-}
+command! { PutAccountQuota { owner, quota } = 143, level: Four, adds_data: false => account_quota::put }
 
 /// Tells a group the quotas of accounts, and what they hold in the other groups (scale 7).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,7 +49,7 @@ pub struct ShareQuotas {
     /// At most [`ShareQuotas::ACCOUNTS_MAX`].
     pub accounts: Vec<QuotaShare>,
 }
-wire! { ShareQuotas { accounts } }
+command! { ShareQuotas { accounts } = 144, level: Five, adds_data: false => account_quota::share }
 
 impl ShareQuotas {
     /// Most accounts of one command.
@@ -119,16 +67,3 @@ pub struct QuotaShare {
     pub elsewhere: u64,
 }
 wire! { QuotaShare { owner, elsewhere, quota } }
-
-impl Payload for ShareQuotas {
-    const NUMBER: u8 = 144;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        account_quota::share(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Five
-    }
-}

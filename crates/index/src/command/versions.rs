@@ -2,7 +2,7 @@
 //!
 //! To the same family belong the commands that remove many versions.
 
-use super::family::{Payload, family};
+use super::family::{Payload, command, family};
 use super::{CommandBody, ExpireObjects, Governance, RemoveVersions, Target};
 use crate::apply::{Applied, Context, attachments, locks};
 use crate::codec::wire;
@@ -28,6 +28,7 @@ wire! { PutTags { target, version, tags } }
 
 impl Payload for PutTags {
     const NUMBER: u8 = 70;
+    const LEVEL: FormatLevel = FormatLevel::Three;
     const ADDS_DATA: bool = true;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
@@ -36,10 +37,6 @@ impl Payload for PutTags {
 
     fn adds_data(&self) -> bool {
         !self.tags.is_empty()
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
     }
 }
 
@@ -55,19 +52,9 @@ pub struct PutRetention {
     /// Whether one in mode GOVERNANCE can only be prolonged.
     pub governance: Governance,
 }
-wire! { PutRetention { target, version, retention, governance } }
-
-impl Payload for PutRetention {
-    const NUMBER: u8 = 71;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        locks::put_retention(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
+command! {
+    PutRetention { target, version, retention, governance } = 71, level: Three, adds_data: false
+        => locks::put_retention
 }
 
 /// PutObjectLegalHold.
@@ -80,19 +67,8 @@ pub struct PutLegalHold {
     /// Whether it is held.
     pub hold: LegalHold,
 }
-wire! { PutLegalHold { target, version, hold } }
-
-impl Payload for PutLegalHold {
-    const NUMBER: u8 = 72;
-    const ADDS_DATA: bool = false;
-
-    fn apply(&self, context: &mut Context<'_>) -> Applied {
-        locks::put_legal_hold(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
-    }
+command! {
+    PutLegalHold { target, version, hold } = 72, level: Three, adds_data: false => locks::put_legal_hold
 }
 
 /// PutObjectAcl.
@@ -109,6 +85,7 @@ wire! { PutAcl { target, version, acl } }
 
 impl Payload for PutAcl {
     const NUMBER: u8 = 75;
+    const LEVEL: FormatLevel = FormatLevel::Three;
     const ADDS_DATA: bool = true;
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
@@ -117,9 +94,5 @@ impl Payload for PutAcl {
 
     fn adds_data(&self) -> bool {
         self.acl.is_some()
-    }
-
-    fn level(&self) -> FormatLevel {
-        FormatLevel::Three
     }
 }

@@ -1,15 +1,13 @@
 //! Batch jobs (group 0).
 
-use super::QuerySpec;
-use super::spec::BATCH;
-use crate::codec::wire;
+use super::spec::{BATCH, QuerySpec, query};
 use crate::keys;
 use crate::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchStatus};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::jobs::batch_failures;
 use crate::store::load;
 use crate::store::scan::{collect, decode};
-use esker_types::{FormatLevel, Timestamp};
+use esker_types::Timestamp;
 
 /// One job.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,12 +15,10 @@ pub struct GetBatchJob {
     /// The job.
     pub id: BatchId,
 }
-wire! { GetBatchJob { [1] id } }
+query! { GetBatchJob { [1] id } = BATCH, level: Four }
 
 impl QuerySpec for GetBatchJob {
-    const NUMBER: u8 = BATCH;
     const ANSWER_TAG: &'static [u8] = &[BATCH, 1];
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Box<(BatchJob, BatchDefinition)>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -40,7 +36,7 @@ pub struct ListBatchJobs {
     /// Most jobs.
     pub limit: usize,
 }
-wire! { ListBatchJobs { [2] from, limit, statuses } }
+query! { ListBatchJobs { [2] from, limit, statuses } = BATCH, level: Four }
 
 impl ListBatchJobs {
     /// An account's jobs that have not ended.
@@ -51,9 +47,7 @@ impl ListBatchJobs {
 }
 
 impl QuerySpec for ListBatchJobs {
-    const NUMBER: u8 = BATCH;
     const ANSWER_TAG: &'static [u8] = &[BATCH, 2];
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Vec<BatchJob>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -73,12 +67,10 @@ pub struct ListDueBatchJobs {
     /// Most jobs.
     pub limit: usize,
 }
-wire! { ListDueBatchJobs { [3] now, limit } }
+query! { ListDueBatchJobs { [3] now, limit } = BATCH, level: Four }
 
 impl QuerySpec for ListDueBatchJobs {
-    const NUMBER: u8 = BATCH;
     const ANSWER_TAG: &'static [u8] = &[BATCH, 2];
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Vec<BatchJob>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -98,12 +90,10 @@ pub struct ListBatchFailures {
     /// Most tasks.
     pub limit: usize,
 }
-wire! { ListBatchFailures { [4] id, from, limit } }
+query! { ListBatchFailures { [4] id, from, limit } = BATCH, level: Four }
 
 impl QuerySpec for ListBatchFailures {
-    const NUMBER: u8 = BATCH;
     const ANSWER_TAG: &'static [u8] = &[BATCH, 3];
-    const LEVEL: FormatLevel = FormatLevel::Four;
     /// None once the job has ended, since their rows are then removed.
     type Answer = Option<Vec<(u64, BatchFailure)>>;
 

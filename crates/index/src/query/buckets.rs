@@ -1,6 +1,6 @@
 //! The directory of bucket names, and the state and settings of buckets.
 
-use super::QuerySpec;
+use super::spec::{QueryHeader, QuerySpec, query};
 use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::records::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState, SettingKind, SettingRecord};
@@ -8,7 +8,7 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{bucket_of, collect, decode};
 use crate::store::{load, open_bucket};
 use bytes::Bytes;
-use esker_types::{BucketId, BucketLock, BucketName, FormatLevel, MfaDelete, Sequence, VersioningState};
+use esker_types::{BucketId, BucketLock, BucketName, MfaDelete, Sequence, VersioningState};
 
 /// What a bucket's name stands for (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,11 +16,9 @@ pub struct GetDirectoryEntry {
     /// The name.
     pub name: BucketName,
 }
-wire! { GetDirectoryEntry { name } }
+query! { GetDirectoryEntry { name } = 1, level: One, is_lookup: true }
 
 impl QuerySpec for GetDirectoryEntry {
-    const NUMBER: u8 = 1;
-    const IS_LOOKUP: bool = true;
     /// None if the name is free. Entries in state `Creating` are included.
     type Answer = Option<DirectoryEntry>;
 
@@ -39,10 +37,9 @@ pub struct ListDirectory {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListDirectory { prefix, after, limit } }
+query! { ListDirectory { prefix, after, limit } = 2, level: One }
 
 impl QuerySpec for ListDirectory {
-    const NUMBER: u8 = 2;
     type Answer = DirectoryPage;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -85,11 +82,9 @@ pub struct GetBucket {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { GetBucket { bucket } }
+query! { GetBucket { bucket } = 3, level: One, is_lookup: true }
 
 impl QuerySpec for GetBucket {
-    const NUMBER: u8 = 3;
-    const IS_LOOKUP: bool = true;
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<BucketSummary>;
 
@@ -162,13 +157,10 @@ pub struct GetBucketSetting {
     /// Which setting.
     pub kind: SettingKind,
 }
-wire! { GetBucketSetting { bucket, kind } }
+query! { GetBucketSetting { bucket, kind } = 16, level: Two, is_lookup: true }
 
 impl QuerySpec for GetBucketSetting {
-    const NUMBER: u8 = 16;
     const ANSWER_TAG: &'static [u8] = &[15];
-    const LEVEL: FormatLevel = FormatLevel::Two;
-    const IS_LOOKUP: bool = true;
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<BucketSetting>;
 
@@ -196,10 +188,9 @@ pub struct ListUnfinished {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListUnfinished { limit } }
+query! { ListUnfinished { limit } = 11, level: One }
 
 impl QuerySpec for ListUnfinished {
-    const NUMBER: u8 = 11;
     type Answer = Vec<Unfinished>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

@@ -1,6 +1,6 @@
 //! The state of a group's time.
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::clock::{GroupClock, agree};
 use crate::codec::wire;
 use crate::keys;
@@ -8,18 +8,15 @@ use crate::records::{BucketPhase, BucketRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::group_clock;
 use crate::store::scan::{collect, decode};
-use esker_types::{BucketName, FormatLevel};
+use esker_types::BucketName;
 
 /// The group's time, and its unconfirmed jumps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetGroupClock;
-wire! { GetGroupClock {} }
+query! { GetGroupClock {} = 206, level: Six, is_lookup: true }
 wire! { GroupClock { time, history } }
 
 impl QuerySpec for GetGroupClock {
-    const NUMBER: u8 = 206;
-    const LEVEL: FormatLevel = FormatLevel::Six;
-    const IS_LOOKUP: bool = true;
     type Answer = GroupClock;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -33,11 +30,9 @@ pub struct ListFutureBuckets {
     /// Most buckets.
     pub limit: usize,
 }
-wire! { ListFutureBuckets { limit } }
+query! { ListFutureBuckets { limit } = 207, level: Six }
 
 impl QuerySpec for ListFutureBuckets {
-    const NUMBER: u8 = 207;
-    const LEVEL: FormatLevel = FormatLevel::Six;
     type Answer = Vec<BucketName>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

@@ -1,13 +1,13 @@
 //! The topology, repair work and counters.
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::keys;
 use crate::records::{GroupRecord, MovesRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{envelope_counts, load, records_under};
-use esker_types::{ClusterSettings, DataId, FormatLevel, NodeId, PlacementGroup, Timestamp};
+use esker_types::{ClusterSettings, DataId, NodeId, PlacementGroup, Timestamp};
 use std::collections::BTreeSet;
 
 /// The nodes and where blobs belong (group 0).
@@ -16,10 +16,9 @@ pub struct GetTopology {
     /// The version that the asker knows; 0 if none.
     pub newer_than: u64,
 }
-wire! { GetTopology { newer_than } }
+query! { GetTopology { newer_than } = 12, level: One }
 
 impl QuerySpec for GetTopology {
-    const NUMBER: u8 = 12;
     /// None if there is no newer one.
     type Answer = Option<Topology>;
 
@@ -47,11 +46,9 @@ pub struct GetMoves {
     /// The version that the asker knows.
     pub since: u64,
 }
-wire! { GetMoves { since } }
+query! { GetMoves { since } = 21, level: Five }
 
 impl QuerySpec for GetMoves {
-    const NUMBER: u8 = 21;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// The current version, and the groups that have changed. None if the whole topology has to be read.
     type Answer = Option<(u64, Vec<PlacementState>)>;
 
@@ -93,10 +90,9 @@ pub struct ListRepairs {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListRepairs { node, after, limit } }
+query! { ListRepairs { node, after, limit } = 13, level: One }
 
 impl QuerySpec for ListRepairs {
-    const NUMBER: u8 = 13;
     /// Data ids and their lengths in bytes.
     type Answer = Vec<(DataId, u64)>;
 
@@ -116,11 +112,9 @@ pub struct ListDeletions {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListDeletions { node, after, limit } }
+query! { ListDeletions { node, after, limit } = 22, level: Five }
 
 impl QuerySpec for ListDeletions {
-    const NUMBER: u8 = 22;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// Data ids and their lengths in bytes.
     type Answer = Vec<(DataId, u64)>;
 
@@ -147,11 +141,9 @@ fn work_of_node(
 /// What the group counts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetGroupSummary;
-wire! { GetGroupSummary {} }
+query! { GetGroupSummary {} = 14, level: One, is_lookup: true }
 
 impl QuerySpec for GetGroupSummary {
-    const NUMBER: u8 = 14;
-    const IS_LOOKUP: bool = true;
     type Answer = GroupSummary;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -182,11 +174,9 @@ wire! { GroupSummary { time, repairs, garbage_entries, garbage_bytes } }
 /// How many envelopes need each key of the ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountEnvelopes;
-wire! { CountEnvelopes {} }
+query! { CountEnvelopes {} = 60, level: Four }
 
 impl QuerySpec for CountEnvelopes {
-    const NUMBER: u8 = 60;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     /// Names of keys, in order, with counts above 0.
     type Answer = Vec<(String, u64)>;
 

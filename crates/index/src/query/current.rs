@@ -1,7 +1,8 @@
 //! ListObjects and ListObjectsV2: keys whose newest version is an object, by the live-key index.
 
 use super::grouped::group_of;
-use super::{KeyFilter, QuerySpec, VersionEntry};
+use super::spec::{QuerySpec, query};
+use super::{KeyFilter, VersionEntry};
 use crate::codec::wire;
 use crate::keys;
 use crate::live::Step;
@@ -23,10 +24,9 @@ pub struct ListCurrent {
     /// Most entries and common prefixes together.
     pub limit: usize,
 }
-wire! { ListCurrent { bucket, filter, after, limit } }
+query! { ListCurrent { bucket, filter, after, limit } = 6, level: One }
 
 impl QuerySpec for ListCurrent {
-    const NUMBER: u8 = 6;
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<CurrentPage>;
 

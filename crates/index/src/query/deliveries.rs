@@ -1,13 +1,14 @@
 //! Queries about deliveries (changes 10). They include those of deleted buckets.
 
-use super::{ChangePage, QuerySpec};
+use super::ChangePage;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::delivery;
 use crate::keys::{self, RowKind};
 use crate::records::{DeliveryRecord, DeliveryRules, DeliveryState, Position, ReplicationProgress};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, records_under};
-use esker_types::{BucketId, BucketName, FormatLevel, Timestamp};
+use esker_types::{BucketId, BucketName, Timestamp};
 use std::collections::BTreeSet;
 
 /// A delivery with a page of changes. One view has both, so the rules are those of these changes.
@@ -24,7 +25,7 @@ pub struct ReadDelivery {
     /// Whether the replica may hold the query for a moment if no change follows `after` yet.
     pub waits: bool,
 }
-wire! { ReadDelivery { bucket, target, after, max, waits } }
+query! { ReadDelivery { bucket, target, after, max, waits } = 163, level: Five }
 
 /// The answer to [`ReadDelivery`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,8 +44,6 @@ pub struct DeliveryPage {
 wire! { DeliveryPage { name, owner, record, rules, page } }
 
 impl QuerySpec for ReadDelivery {
-    const NUMBER: u8 = 163;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// None if the delivery is gone, or can't continue from there.
     type Answer = Option<DeliveryPage>;
 
@@ -109,11 +108,9 @@ pub struct ListDeliveries {
     /// Whether to omit those that are paused, have nothing to do, or wait for a deleted bucket of the same name.
     pub only_due: bool,
 }
-wire! { ListDeliveries { only_due } }
+query! { ListDeliveries { only_due } = 164, level: Five }
 
 impl QuerySpec for ListDeliveries {
-    const NUMBER: u8 = 164;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<DeliveryStatus>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -164,7 +161,7 @@ pub struct GetReplication {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { GetReplication { bucket } }
+query! { GetReplication { bucket } = 171, level: Five }
 
 /// The replication to one destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,8 +178,6 @@ pub struct DestinationStatus {
 wire! { DestinationStatus { destination, position, unread, progress } }
 
 impl QuerySpec for GetReplication {
-    const NUMBER: u8 = 171;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<DestinationStatus>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

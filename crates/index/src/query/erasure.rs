@@ -1,6 +1,6 @@
 //! Stripes, staged data, and the state of erasure coding.
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::keys::{self, RowKind};
 use crate::records::{
@@ -9,7 +9,7 @@ use crate::records::{
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{erasure, load, records_under};
-use esker_types::{BlobId, Code, DataId, FormatLevel, NodeId, Timestamp};
+use esker_types::{BlobId, Code, DataId, NodeId, Timestamp};
 
 /// The stripe rows of some blobs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct GetStripes {
     /// At most [`GetStripes::BLOBS_MAX`]; the answer leaves out any others.
     pub blobs: Vec<BlobId>,
 }
-wire! { GetStripes { blobs } }
+query! { GetStripes { blobs } = 140, level: Five }
 
 impl GetStripes {
     /// Most blobs of one query.
@@ -27,8 +27,6 @@ impl GetStripes {
 }
 
 impl QuerySpec for GetStripes {
-    const NUMBER: u8 = 140;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// For each blob, in order; none if it is not coded.
     type Answer = Vec<Option<StripeRecord>>;
 
@@ -51,11 +49,9 @@ pub struct ListStripes {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListStripes { after, data, limit } }
+query! { ListStripes { after, data, limit } = 141, level: Five }
 
 impl QuerySpec for ListStripes {
-    const NUMBER: u8 = 141;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(BlobId, StripeRecord)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -79,7 +75,7 @@ pub struct FindStripes {
     /// At most [`FindStripes::SHARDS_MAX`]; the answer leaves out any others.
     pub shards: Vec<DataId>,
 }
-wire! { FindStripes { shards } }
+query! { FindStripes { shards } = 142, level: Five }
 
 impl FindStripes {
     /// Most shards of one query. Each takes two rows.
@@ -87,8 +83,6 @@ impl FindStripes {
 }
 
 impl QuerySpec for FindStripes {
-    const NUMBER: u8 = 142;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// For each shard, in order; none if no stripe names it.
     type Answer = Vec<Option<(BlobId, StripeRecord)>>;
 
@@ -113,11 +107,9 @@ pub struct ListStaged {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListStaged { before, after, limit } }
+query! { ListStaged { before, after, limit } = 143, level: Five }
 
 impl QuerySpec for ListStaged {
-    const NUMBER: u8 = 143;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<DataId>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -136,12 +128,9 @@ impl QuerySpec for ListStaged {
 /// The settings for erasure coding (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetErasure;
-wire! { GetErasure {} }
+query! { GetErasure {} = 144, level: Five, is_lookup: true }
 
 impl QuerySpec for GetErasure {
-    const NUMBER: u8 = 144;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     /// With the version of the topology at the same moment.
     type Answer = (ErasureRecord, u64);
 
@@ -154,11 +143,9 @@ impl QuerySpec for GetErasure {
 /// The settings, counters and reports of erasure coding (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetErasureStatus;
-wire! { GetErasureStatus {} }
+query! { GetErasureStatus {} = 145, level: Five }
 
 impl QuerySpec for GetErasureStatus {
-    const NUMBER: u8 = 145;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = ErasureStatus;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

@@ -1,13 +1,14 @@
 //! Queries about change feeds (changes 3, 4). An answer about one bucket is none if that does not exist or is sealed.
 
-use super::{Query, QuerySpec, ReadDelivery, ReadForMirror};
+use super::spec::{QuerySpec, query};
+use super::{Query, ReadDelivery, ReadForMirror};
 use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::feed::{self, Feed, PositionError};
 use crate::keys::{self, RowKind};
 use crate::records::{BucketRecord, ChangeRecord, Position, ReaderRecord, ReaderState};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::open_bucket;
-use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
+use esker_types::{BucketId, BucketName, Sequence, Timestamp};
 use std::ops::ControlFlow;
 
 /// A page of changes.
@@ -24,7 +25,7 @@ pub struct ReadChanges {
     /// Whether the replica may hold the query for a moment if no change follows `after` yet.
     pub waits: bool,
 }
-wire! { ReadChanges { bucket, after, prefix, max, waits } }
+query! { ReadChanges { bucket, after, prefix, max, waits } = 160, level: Five }
 
 impl ReadChanges {
     /// A page ends once the rows that it has examined have this many bytes, whether or not they match.
@@ -84,8 +85,6 @@ impl<T: Wire> Wire for Result<T, PositionError> {
 }
 
 impl QuerySpec for ReadChanges {
-    const NUMBER: u8 = 160;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<ChangePage, PositionError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -191,11 +190,9 @@ pub struct GetFeed {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { GetFeed { bucket } }
+query! { GetFeed { bucket } = 161, level: Five }
 
 impl QuerySpec for GetFeed {
-    const NUMBER: u8 = 161;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// The inner value is none if the bucket never had a feed.
     type Answer = Option<Option<FeedStatus>>;
 
@@ -210,7 +207,7 @@ pub struct ListFeeds {
     /// The first bucket to look at: 0, or what the page before returned.
     pub from: BucketId,
 }
-wire! { ListFeeds { from } }
+query! { ListFeeds { from } = 162, level: Five }
 
 impl ListFeeds {
     /// Most feeds of a page.
@@ -218,8 +215,6 @@ impl ListFeeds {
 }
 
 impl QuerySpec for ListFeeds {
-    const NUMBER: u8 = 162;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// The feeds, and where the next page begins if there is one.
     type Answer = (Vec<FeedStatus>, Option<BucketId>);
 

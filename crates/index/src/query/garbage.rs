@@ -1,6 +1,6 @@
 //! Data that is no longer used.
 
-use super::QuerySpec;
+use super::spec::{QueryHeader, QuerySpec, query};
 use crate::codec::wire;
 use crate::command::CommandBody;
 use crate::keys;
@@ -19,10 +19,9 @@ pub struct ListGarbage {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListGarbage { before, limit } }
+query! { ListGarbage { before, limit } = 9, level: One }
 
 impl QuerySpec for ListGarbage {
-    const NUMBER: u8 = 9;
     type Answer = Vec<GarbageWork>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -40,10 +39,9 @@ pub struct ListGarbageAfter {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListGarbageAfter { before, after, limit } }
+query! { ListGarbageAfter { before, after, limit } = 15, level: One }
 
 impl QuerySpec for ListGarbageAfter {
-    const NUMBER: u8 = 15;
     const ANSWER_TAG: &'static [u8] = &[ListGarbage::NUMBER];
     type Answer = Vec<GarbageWork>;
 
@@ -103,10 +101,9 @@ pub struct FindUnheld {
     /// At most [`CommandBody::DATA_IDS_MAX`].
     pub data: Vec<DataId>,
 }
-wire! { FindUnheld { data } }
+query! { FindUnheld { data } = 10, level: One }
 
 impl QuerySpec for FindUnheld {
-    const NUMBER: u8 = 10;
     type Answer = Vec<DataId>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

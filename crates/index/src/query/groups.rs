@@ -1,6 +1,6 @@
 //! The further Raft groups, and what crosses them.
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::keys::{self, RowKind};
 use crate::records::{
@@ -10,16 +10,14 @@ use crate::records::{
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{group_entries, load, records_under};
-use esker_types::{BucketName, FormatLevel, GroupId};
+use esker_types::{BucketName, GroupId};
 
 /// The further groups (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetGroups;
-wire! { GetGroups {} }
+query! { GetGroups {} = 200, level: Five }
 
 impl QuerySpec for GetGroups {
-    const NUMBER: u8 = 200;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Groups;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -65,12 +63,9 @@ pub struct GetAssignment {
     /// The bucket.
     pub name: BucketName,
 }
-wire! { GetAssignment { name } }
+query! { GetAssignment { name } = 201, level: Five, is_lookup: true }
 
 impl QuerySpec for GetAssignment {
-    const NUMBER: u8 = 201;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     type Answer = Option<Assignment>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -81,11 +76,9 @@ impl QuerySpec for GetAssignment {
 /// All names that an operator has chosen a group for (group 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListAssignments;
-wire! { ListAssignments {} }
+query! { ListAssignments {} = 202, level: Five }
 
 impl QuerySpec for ListAssignments {
-    const NUMBER: u8 = 202;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(String, Assignment)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -96,11 +89,9 @@ impl QuerySpec for ListAssignments {
 /// What a group's buckets hold together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetGroupLoad;
-wire! { GetGroupLoad {} }
+query! { GetGroupLoad {} = 203, level: Five }
 
 impl QuerySpec for GetGroupLoad {
-    const NUMBER: u8 = 203;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = GroupLoad;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -133,11 +124,9 @@ wire! { GroupLoad { buckets, versions, bytes } }
 /// The accounts that have a quota in a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListAccountQuotas;
-wire! { ListAccountQuotas {} }
+query! { ListAccountQuotas {} = 204, level: Five }
 
 impl QuerySpec for ListAccountQuotas {
-    const NUMBER: u8 = 204;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// Each owner with its usage in this group, and the bytes that the group was told of.
     type Answer = Vec<(String, AccountUsage, u64)>;
 
@@ -156,12 +145,9 @@ pub struct GetBatchWindow {
     /// The job.
     pub id: BatchId,
 }
-wire! { GetBatchWindow { id } }
+query! { GetBatchWindow { id } = 205, level: Five, is_lookup: true }
 
 impl QuerySpec for GetBatchWindow {
-    const NUMBER: u8 = 205;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     type Answer = Option<BatchWindow>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

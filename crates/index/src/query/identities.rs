@@ -1,6 +1,6 @@
 //! Identities, and what changed of them.
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::keys;
 use crate::records::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
@@ -8,7 +8,6 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::load;
 use crate::store::scan::decode;
 use bytes::Bytes;
-use esker_types::FormatLevel;
 use std::ops::ControlFlow;
 
 /// An answer that has so many bytes takes nothing more.
@@ -24,12 +23,10 @@ pub struct GetIdentityChanges {
     /// The version that the asker knows; 0 if none.
     pub since: u64,
 }
-wire! { GetIdentityChanges { since } }
+query! { GetIdentityChanges { since } = 17, level: Three }
 
 impl QuerySpec for GetIdentityChanges {
-    const NUMBER: u8 = 17;
     const ANSWER_TAG: &'static [u8] = &[16];
-    const LEVEL: FormatLevel = FormatLevel::Three;
     /// None if the log does not reach back to the version, or that is none of this cluster's: the asker has to read all.
     type Answer = Option<IdentityChanges>;
 
@@ -109,12 +106,10 @@ pub struct ListIdentities {
     /// Names are greater than this.
     pub after: Option<String>,
 }
-wire! { ListIdentities { after } }
+query! { ListIdentities { after } = 18, level: Three }
 
 impl QuerySpec for ListIdentities {
-    const NUMBER: u8 = 18;
     const ANSWER_TAG: &'static [u8] = &[17];
-    const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = IdentityPage;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

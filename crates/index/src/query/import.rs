@@ -1,13 +1,12 @@
 //! Queries that imported buckets need. An answer is none if the bucket does not exist or is sealed.
 
-use super::QuerySpec;
-use crate::codec::wire;
+use super::spec::{QuerySpec, query};
 use crate::keys;
 use crate::past;
 use crate::records::OriginRecord;
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, locate, number, open_bucket};
-use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId};
+use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
 use std::ops::ControlFlow;
 
 /// What a bucket was imported from, whether it is still filling, and its boundary. A view as of a sequence below the boundary
@@ -17,12 +16,9 @@ pub struct GetOrigin {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { GetOrigin { bucket } }
+query! { GetOrigin { bucket } = 150, level: Five, is_lookup: true }
 
 impl QuerySpec for GetOrigin {
-    const NUMBER: u8 = 150;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     /// The inner value is none if the bucket was never imported.
     type Answer = Option<Option<OriginRecord>>;
 
@@ -42,12 +38,9 @@ pub struct LocateVersion {
     /// A version's id, or the hidden one of [`VersionId::marker`].
     pub version: VersionId,
 }
-wire! { LocateVersion { bucket, key, version } }
+query! { LocateVersion { bucket, key, version } = 151, level: Five, is_lookup: true }
 
 impl QuerySpec for LocateVersion {
-    const NUMBER: u8 = 151;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     /// The inner value is none if the id is unknown.
     type Answer = Option<Option<Sequence>>;
 
@@ -66,11 +59,9 @@ pub struct CountChanges {
     /// Since the epoch, ascending.
     pub seconds: Vec<u64>,
 }
-wire! { CountChanges { bucket, seconds } }
+query! { CountChanges { bucket, seconds } = 152, level: Five }
 
 impl QuerySpec for CountChanges {
-    const NUMBER: u8 = 152;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// One count less than there are seconds.
     type Answer = Option<Vec<u64>>;
 

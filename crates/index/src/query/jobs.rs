@@ -1,13 +1,11 @@
 //! Queries about jobs.
 
-use super::QuerySpec;
-use crate::codec::wire;
+use super::spec::{QuerySpec, query};
 use crate::keys::{self, RowKind};
 use crate::records::{JobId, JobRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::jobs::all;
 use crate::store::load;
-use esker_types::FormatLevel;
 
 /// The jobs of a group. Their number is bounded, so there are no pages.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,11 +13,9 @@ pub struct ListJobs {
     /// Whether to include those that are done or cancelled.
     pub with_ended: bool,
 }
-wire! { ListJobs { with_ended } }
+query! { ListJobs { with_ended } = 110, level: Five }
 
 impl QuerySpec for ListJobs {
-    const NUMBER: u8 = 110;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<JobRecord>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -37,11 +33,9 @@ pub struct GetJob {
     /// Its id.
     pub job: JobId,
 }
-wire! { GetJob { job } }
+query! { GetJob { job } = 111, level: Five }
 
 impl QuerySpec for GetJob {
-    const NUMBER: u8 = 111;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<JobRecord>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

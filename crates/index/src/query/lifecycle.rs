@@ -1,6 +1,6 @@
 //! Finds the buckets that have lifecycle rules, unless these are paused or the bucket is filling or a mirror.
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::keys;
 use crate::records::{BucketPhase, LifecycleWalk, Role, SettingKind, SettingRecord};
@@ -8,7 +8,7 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::collect;
 use crate::store::{history, load, open_bucket};
 use bytes::Bytes;
-use esker_types::{BucketId, BucketName, FormatLevel, Sequence, VersioningState};
+use esker_types::{BucketId, BucketName, Sequence, VersioningState};
 
 /// An answer ends with the bucket whose rules take it past so many bytes.
 const RULES_BYTES_MAX: usize = 1 << 20;
@@ -21,11 +21,9 @@ pub struct ListLifecycleBuckets {
     /// Most buckets.
     pub limit: usize,
 }
-wire! { ListLifecycleBuckets { after, limit } }
+query! { ListLifecycleBuckets { after, limit } = 30, level: Three }
 
 impl QuerySpec for ListLifecycleBuckets {
-    const NUMBER: u8 = 30;
-    const LEVEL: FormatLevel = FormatLevel::Three;
     /// Empty if there are no more.
     type Answer = Vec<LifecycleBucket>;
 

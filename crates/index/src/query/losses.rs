@@ -1,12 +1,11 @@
 //! Lost data.
 
-use super::QuerySpec;
-use crate::codec::wire;
+use super::spec::{QuerySpec, query};
 use crate::keys;
 use crate::records::{LossState, UnreadableRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
-use esker_types::{BlobId, DataId, FormatLevel};
+use esker_types::{BlobId, DataId};
 
 /// Whether data is known to be lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,12 +13,9 @@ pub struct GetLoss {
     /// The data id.
     pub data: DataId,
 }
-wire! { GetLoss { data } }
+query! { GetLoss { data } = 100, level: Five, is_lookup: true }
 
 impl QuerySpec for GetLoss {
-    const NUMBER: u8 = 100;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     type Answer = LossState;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -38,11 +34,9 @@ pub struct ListUnreadable {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListUnreadable { after, limit } }
+query! { ListUnreadable { after, limit } = 101, level: Five }
 
 impl QuerySpec for ListUnreadable {
-    const NUMBER: u8 = 101;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// One unreadable blob of each data id.
     type Answer = Vec<BlobId>;
 

@@ -7,7 +7,7 @@ mod version;
 pub use changes::{MirrorChanges, ReadForMirror};
 pub use copy::{CopyForMirror, CopyPage};
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::feed::{Feed, PositionError};
 use crate::keys;
@@ -18,7 +18,7 @@ use crate::records::{
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{history, load, open_bucket};
-use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
+use esker_types::{BucketId, BucketName, Sequence, Timestamp};
 
 /// A page for a mirror ends with the item that brings it to so many bytes, or to so many items.
 const PAGE_BYTES: usize = 4 << 20;
@@ -70,12 +70,9 @@ pub struct GetMirror {
     /// Whether the answer has the stored settings of its source.
     pub with_settings: bool,
 }
-wire! { GetMirror { bucket, with_settings } }
+query! { GetMirror { bucket, with_settings } = 190, level: Five, is_lookup: true }
 
 impl QuerySpec for GetMirror {
-    const NUMBER: u8 = 190;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     type Answer = Option<(Box<MirrorStatus>, InitialSettings)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -88,11 +85,9 @@ impl QuerySpec for GetMirror {
 /// The group's buckets that follow a source, or have warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListMirrors {}
-wire! { ListMirrors {} }
+query! { ListMirrors {} = 191, level: Five }
 
 impl QuerySpec for ListMirrors {
-    const NUMBER: u8 = 191;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<MirrorStatus>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -114,7 +109,7 @@ pub struct GetSourceHead {
     /// The settings to return.
     pub kinds: Vec<SettingKind>,
 }
-wire! { GetSourceHead { bucket, reader, kinds } }
+query! { GetSourceHead { bucket, reader, kinds } = 192, level: Five }
 
 /// The answer to [`GetSourceHead`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,8 +130,6 @@ pub struct SourceHead {
 wire! { SourceHead { state, horizon, has_handed_over, own_reader, settings_count, settings } }
 
 impl QuerySpec for GetSourceHead {
-    const NUMBER: u8 = 192;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<Box<SourceHead>, PositionError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

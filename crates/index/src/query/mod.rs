@@ -1,6 +1,6 @@
 //! What the state machine can be asked. Every answer is computed from one consistent view of the rows.
 //!
-//! A new query is a struct with its [`QuerySpec`] in its family's file, and its name in the list below.
+//! A new query is a struct with its `query!` and [`QuerySpec`] in its family's file, and its name in the list below.
 
 mod batch;
 mod buckets;
@@ -54,7 +54,7 @@ pub use mirrors::*;
 pub use past::*;
 pub use restored::{GetRestored, ListPausedByRestore};
 pub use snapshots::*;
-pub use spec::{QuerySpec, TypedQuery};
+pub use spec::{QueryHeader, QuerySpec, TypedQuery};
 pub use targets::{CountInFlight, GetMessages, GetTarget, HasDroppedQueues, ListTargets, PeekQueue};
 pub use undo::*;
 pub use uploads::*;

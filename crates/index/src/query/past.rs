@@ -6,8 +6,8 @@ mod view;
 
 use self::differences::Earlier;
 use self::view::{Extent, View};
-use super::spec::PAST;
-use super::{KeyFilter, QuerySpec, VersionEntry};
+use super::spec::{PAST, QueryHeader, QuerySpec, query};
+use super::{KeyFilter, VersionEntry};
 use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::mirrors;
@@ -28,12 +28,9 @@ pub struct ResolveMoment {
     /// The moment.
     pub moment: Moment,
 }
-wire! { ResolveMoment { bucket, moment } }
+query! { ResolveMoment { bucket, moment } = PAST, level: Three, is_lookup: true }
 
 impl QuerySpec for ResolveMoment {
-    const NUMBER: u8 = PAST;
-    const LEVEL: FormatLevel = FormatLevel::Three;
-    const IS_LOOKUP: bool = true;
     type Answer = Option<MomentAnswer>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -169,11 +166,9 @@ pub struct GetPastVersion {
     /// As of here.
     pub at: Sequence,
 }
-wire! { GetPastVersion { bucket [2] key, version, at } }
+query! { GetPastVersion { bucket [2] key, version, at } = PAST, level: Three }
 
 impl QuerySpec for GetPastVersion {
-    const NUMBER: u8 = PAST;
-    const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Option<Result<Box<PastVersion>, PastError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -234,11 +229,9 @@ pub struct ListPast {
     /// As of here.
     pub at: Sequence,
 }
-wire! { ListPast { bucket, listed, filter, after, limit, at } }
+query! { ListPast { bucket, listed, filter, after, limit, at } = PAST, level: Three }
 
 impl QuerySpec for ListPast {
-    const NUMBER: u8 = PAST;
-    const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Option<Result<PastPage, PastError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -300,11 +293,9 @@ pub struct ListDifferences {
     /// The later one.
     pub to: Sequence,
 }
-wire! { ListDifferences { bucket [5] prefix, after, limit, from, to } }
+query! { ListDifferences { bucket [5] prefix, after, limit, from, to } = PAST, level: Three }
 
 impl QuerySpec for ListDifferences {
-    const NUMBER: u8 = PAST;
-    const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Option<Result<DifferencesPage, PastError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -332,11 +323,9 @@ pub struct ListRecoverable {
     /// The later one, which must be known exactly.
     pub to: Sequence,
 }
-wire! { ListRecoverable { bucket [6] prefix, after, limit, from, to } }
+query! { ListRecoverable { bucket [6] prefix, after, limit, from, to } = PAST, level: Four }
 
 impl QuerySpec for ListRecoverable {
-    const NUMBER: u8 = PAST;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Result<DifferencesPage, PastError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

@@ -1,13 +1,12 @@
 //! Queries about buckets that came from a backup.
 
-use super::QuerySpec;
-use crate::codec::wire;
+use super::spec::{QuerySpec, query};
 use crate::keys::{self, RowKind};
 use crate::records::RestoredRecord;
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{load, open_bucket};
-use esker_types::{BucketId, BucketName, FormatLevel};
+use esker_types::{BucketId, BucketName};
 
 /// Whether a bucket was restored, and as of when.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,12 +14,9 @@ pub struct GetRestored {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { GetRestored { bucket } }
+query! { GetRestored { bucket } = 230, level: Six, is_lookup: true }
 
 impl QuerySpec for GetRestored {
-    const NUMBER: u8 = 230;
-    const LEVEL: FormatLevel = FormatLevel::Six;
-    const IS_LOOKUP: bool = true;
     type Answer = Option<RestoredRecord>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -34,11 +30,9 @@ pub struct ListPausedByRestore {
     /// Most buckets.
     pub limit: usize,
 }
-wire! { ListPausedByRestore { limit } }
+query! { ListPausedByRestore { limit } = 231, level: Six }
 
 impl QuerySpec for ListPausedByRestore {
-    const NUMBER: u8 = 231;
-    const LEVEL: FormatLevel = FormatLevel::Six;
     type Answer = Vec<(BucketId, BucketName)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

@@ -1,6 +1,7 @@
 //! Snapshots, kept versions and forks. An answer is none if the bucket does not exist or is sealed.
 
-use super::{QuerySpec, VersionEntry};
+use super::VersionEntry;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::command::{ReleaseKept, ReleasePlanned};
 pub use crate::erase::ErasePlan;
@@ -15,7 +16,7 @@ use crate::snapshots::{self, Showing, pins_from, queued_after};
 use crate::store::scan::{bucket_of, decode, key_of};
 use crate::store::{load, manifest_of, open_bucket, rows_from, stored};
 use bytes::Bytes;
-use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, SnapshotName, Timestamp};
+use esker_types::{BucketId, BucketName, ObjectKey, Sequence, SnapshotName, Timestamp};
 
 /// A bucket's snapshots, schedules and forks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +26,7 @@ pub struct ListSnapshots {
     /// Only the snapshots that have an object with this key.
     pub key: Option<ObjectKey>,
 }
-wire! { ListSnapshots { bucket, key } }
+query! { ListSnapshots { bucket, key } = 180, level: Five }
 
 /// What [`ListSnapshots`] finds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,8 +72,6 @@ impl ShownObject {
 }
 
 impl QuerySpec for ListSnapshots {
-    const NUMBER: u8 = 180;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Snapshots>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -110,11 +109,9 @@ pub struct PlanErase {
     /// The key.
     pub key: ObjectKey,
 }
-wire! { PlanErase { bucket, key } }
+query! { PlanErase { bucket, key } = 189, level: Six }
 
 impl QuerySpec for PlanErase {
-    const NUMBER: u8 = 189;
-    const LEVEL: FormatLevel = FormatLevel::Six;
     type Answer = Option<ErasePlan>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -129,11 +126,9 @@ pub struct PlanRelease {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { PlanRelease { bucket } }
+query! { PlanRelease { bucket } = 187, level: Six }
 
 impl QuerySpec for PlanRelease {
-    const NUMBER: u8 = 187;
-    const LEVEL: FormatLevel = FormatLevel::Six;
     type Answer = Option<ReleasePlanned>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -157,15 +152,13 @@ pub struct CountExclusive {
     /// Where the last step ended.
     pub after: Option<Sequence>,
 }
-wire! { CountExclusive { bucket, at, after } }
+query! { CountExclusive { bucket, at, after } = 181, level: Five }
 
 impl CountExclusive {
     const VERSIONS_MAX: usize = 5_000;
 }
 
 impl QuerySpec for CountExclusive {
-    const NUMBER: u8 = 181;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// What this step found, and where the next one begins.
     type Answer = Option<(Amount, Option<Sequence>)>;
 
@@ -201,11 +194,9 @@ pub struct ListKept {
     /// Most rows that are looked at.
     pub limit: usize,
 }
-wire! { ListKept { bucket, after, limit } }
+query! { ListKept { bucket, after, limit } = 182, level: Five }
 
 impl QuerySpec for ListKept {
-    const NUMBER: u8 = 182;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// The objects, and where the next page resumes if there may be one.
     type Answer = Option<(Vec<VersionEntry>, Option<(String, Sequence)>)>;
 
@@ -241,7 +232,7 @@ pub struct GetStoredVersion {
     /// The sequence.
     pub sequence: Sequence,
 }
-wire! { GetStoredVersion { bucket, key, sequence } }
+query! { GetStoredVersion { bucket, key, sequence } = 183, level: Five, is_lookup: true }
 
 /// What [`GetStoredVersion`] finds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -260,9 +251,6 @@ pub struct StoredVersion {
 wire! { StoredVersion { record, manifest, tags, foreign_acl, is_kept } }
 
 impl QuerySpec for GetStoredVersion {
-    const NUMBER: u8 = 183;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     /// None also if the version is gone.
     type Answer = Option<Box<StoredVersion>>;
 
@@ -291,7 +279,7 @@ pub struct SurveySnapshots {
     /// The time by which expiry is judged.
     pub now: Timestamp,
 }
-wire! { SurveySnapshots { from, now } }
+query! { SurveySnapshots { from, now } = 184, level: Five }
 
 /// A bucket in [`SurveySnapshots`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -319,8 +307,6 @@ impl SurveySnapshots {
 }
 
 impl QuerySpec for SurveySnapshots {
-    const NUMBER: u8 = 184;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// The buckets, and where the next page begins if there may be one.
     type Answer = (Vec<SnapshotStatus>, Option<BucketId>);
 

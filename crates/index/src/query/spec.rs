@@ -13,28 +13,49 @@ pub(super) const PAST: u8 = 40;
 pub(super) const UNDO: u8 = 67;
 pub(super) const BATCH: u8 = 75;
 
-/// One kind of query: its bytes, its answer and its handler.
-pub trait QuerySpec: Wire + Clone + Send + Sync + 'static {
+/// What is known of a kind of query without its handler. `query!` implements it.
+pub trait QueryHeader: Wire {
     /// Its number in messages, which is never given out again.
     const NUMBER: u8;
-    /// The bytes that precede its answer. Only released queries have others than their number.
-    const ANSWER_TAG: &'static [u8] = &[Self::NUMBER];
     /// The lowest level at which all nodes of a group know it.
-    const LEVEL: FormatLevel = FormatLevel::One;
+    const LEVEL: FormatLevel;
     /// Whether the answer takes a few rows, and not a page of them.
     const IS_LOOKUP: bool = false;
+}
+
+/// Declares a query: its fields as for `wire!`, and the constants of its [`QueryHeader`].
+macro_rules! query {
+    ($name:ident $fields:tt = $number:expr, level: $level:ident $(, is_lookup: $is_lookup:literal)?) => {
+        const _: () = {
+            use $crate::codec::wire;
+            wire! { $name $fields }
+        };
+
+        impl $crate::query::QueryHeader for $name {
+            const NUMBER: u8 = $number;
+            const LEVEL: esker_types::FormatLevel = esker_types::FormatLevel::$level;
+            $(const IS_LOOKUP: bool = $is_lookup;)?
+        }
+    };
+}
+pub(super) use query;
+
+/// One kind of query: its answer and its handler.
+pub trait QuerySpec: QueryHeader + Clone + Send + Sync + 'static {
+    /// The bytes that precede its answer. Only released queries have others than their number.
+    const ANSWER_TAG: &'static [u8] = &[Self::NUMBER];
     /// Its answer.
     type Answer: Wire + Send;
 
     /// Answers it from one consistent view of a group's rows.
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError>;
 
-    /// [`IS_LOOKUP`](QuerySpec::IS_LOOKUP), for kinds of which that depends on their fields.
+    /// [`IS_LOOKUP`](QueryHeader::IS_LOOKUP), for kinds of which that depends on their fields.
     fn is_lookup(&self) -> bool {
         Self::IS_LOOKUP
     }
 
-    /// [`LEVEL`](QuerySpec::LEVEL), or the higher one that its values need.
+    /// [`LEVEL`](QueryHeader::LEVEL), or the higher one that its values need.
     fn level(&self) -> FormatLevel {
         Self::LEVEL
     }

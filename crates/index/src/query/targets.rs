@@ -1,14 +1,13 @@
 //! Queries about targets and queues (changes 11–13). They go to group 0.
 
-use super::QuerySpec;
-use crate::codec::wire;
+use super::spec::{QuerySpec, query};
 use crate::keys::{self, RowKind};
 use crate::queue;
 use crate::records::{GroupRecord, MessageRecord, QueueRecord, Receipt, TargetRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode};
 use crate::store::{load, rows_under};
-use esker_types::{FormatLevel, Timestamp};
+use esker_types::Timestamp;
 
 /// One target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,12 +15,9 @@ pub struct GetTarget {
     /// Its id.
     pub target: String,
 }
-wire! { GetTarget { target } }
+query! { GetTarget { target } = 165, level: Five, is_lookup: true }
 
 impl QuerySpec for GetTarget {
-    const NUMBER: u8 = 165;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     type Answer = Option<TargetRecord>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -37,7 +33,7 @@ pub struct ListTargets {
     /// The last id of the page before, or empty.
     pub after: String,
 }
-wire! { ListTargets { prefix, after } }
+query! { ListTargets { prefix, after } = 166, level: Five }
 
 impl ListTargets {
     /// Most targets of a page.
@@ -45,8 +41,6 @@ impl ListTargets {
 }
 
 impl QuerySpec for ListTargets {
-    const NUMBER: u8 = 166;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(String, TargetRecord)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -78,11 +72,9 @@ pub struct PeekQueue {
     /// The `id` and `next` of the last answer. The replica may then hold the query for a moment, until that message arrives.
     pub awaits: Option<(u64, u64)>,
 }
-wire! { PeekQueue { target, now, awaits } }
+query! { PeekQueue { target, now, awaits } = 167, level: Five }
 
 impl QuerySpec for PeekQueue {
-    const NUMBER: u8 = 167;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<(QueueRecord, bool)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -101,7 +93,7 @@ pub struct CountInFlight {
     /// The caller's time.
     pub now: Timestamp,
 }
-wire! { CountInFlight { target, now } }
+query! { CountInFlight { target, now } = 168, level: Five }
 
 impl CountInFlight {
     /// The count stops here.
@@ -109,8 +101,6 @@ impl CountInFlight {
 }
 
 impl QuerySpec for CountInFlight {
-    const NUMBER: u8 = 168;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<(TargetRecord, u64)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -130,11 +120,9 @@ pub struct GetMessages {
     /// Its outcome. Never a client's receipts, which may name any queue.
     pub receipts: Vec<Receipt>,
 }
-wire! { GetMessages { receipts } }
+query! { GetMessages { receipts } = 169, level: Five }
 
 impl QuerySpec for GetMessages {
-    const NUMBER: u8 = 169;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Vec<(Receipt, MessageRecord)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -151,11 +139,9 @@ impl QuerySpec for GetMessages {
 /// Whether `SweepQueues` has anything to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HasDroppedQueues;
-wire! { HasDroppedQueues {} }
+query! { HasDroppedQueues {} = 170, level: Five }
 
 impl QuerySpec for HasDroppedQueues {
-    const NUMBER: u8 = 170;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = bool;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

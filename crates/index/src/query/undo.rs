@@ -5,8 +5,7 @@ mod plan;
 pub use plan::{NextBatch, PlannedKey, UndoSource};
 
 use self::plan::{journal, next_batch};
-use super::QuerySpec;
-use super::spec::UNDO;
+use super::spec::{QuerySpec, UNDO, query};
 use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::past;
@@ -14,7 +13,7 @@ use crate::past::held_versions;
 use crate::records::{BucketRecord, HistoryRecord, JournalPage, PastRecord, UndoJob, UndoState};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{history, load, open_bucket, rows_under, undo_jobs};
-use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp, VersionId};
+use esker_types::{BucketId, BucketName, ObjectKey, Sequence, Timestamp, VersionId};
 
 /// Most running jobs that an answer names. The others come up as these end.
 const RUNNING_MAX: usize = 256;
@@ -51,11 +50,9 @@ pub struct ListUndoJobs {
     /// Only the job with this number.
     pub job: Option<u64>,
 }
-wire! { ListUndoJobs { bucket [0] job } }
+query! { ListUndoJobs { bucket [0] job } = UNDO, level: Four }
 
 impl QuerySpec for ListUndoJobs {
-    const NUMBER: u8 = UNDO;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Vec<UndoJob>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -80,11 +77,9 @@ pub struct GetNextBatch {
     /// The job.
     pub job: u64,
 }
-wire! { GetNextBatch { bucket [1] job } }
+query! { GetNextBatch { bucket [1] job } = UNDO, level: Four }
 
 impl QuerySpec for GetNextBatch {
-    const NUMBER: u8 = UNDO;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     /// The inner value is none unless the job is running.
     type Answer = Option<Option<Box<NextBatch>>>;
 
@@ -109,11 +104,9 @@ pub struct ListSkippedKeys {
     /// Keys are greater than this.
     pub after: Option<String>,
 }
-wire! { ListSkippedKeys { bucket [2] job, after } }
+query! { ListSkippedKeys { bucket [2] job, after } = UNDO, level: Four }
 
 impl QuerySpec for ListSkippedKeys {
-    const NUMBER: u8 = UNDO;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     /// The keys, and the last one that was looked at if there may be more.
     type Answer = Option<(JournalPage, Option<String>)>;
 
@@ -135,11 +128,9 @@ pub struct GetHistory {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { GetHistory { bucket [3] } }
+query! { GetHistory { bucket [3] } = UNDO, level: Four }
 
 impl QuerySpec for GetHistory {
-    const NUMBER: u8 = UNDO;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<History>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -178,11 +169,9 @@ pub struct GetSequences {
     /// Since the epoch.
     pub seconds: Vec<u64>,
 }
-wire! { GetSequences { bucket [4] seconds } }
+query! { GetSequences { bucket [4] seconds } = UNDO, level: Four }
 
 impl QuerySpec for GetSequences {
-    const NUMBER: u8 = UNDO;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Option<Vec<Sequence>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -202,11 +191,9 @@ pub struct ListHolds {
     /// The key.
     pub key: ObjectKey,
 }
-wire! { ListHolds { bucket [5] key } }
+query! { ListHolds { bucket [5] key } = UNDO, level: Five }
 
 impl QuerySpec for ListHolds {
-    const NUMBER: u8 = UNDO;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     /// Jobs and their versions. The caller has the clock, and asks [`UndoJob::holds_at`].
     type Answer = Option<Vec<(UndoJob, Vec<VersionId>)>>;
 
@@ -229,11 +216,9 @@ impl QuerySpec for ListHolds {
 /// The group's running jobs, by bucket and number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListRunningUndos;
-wire! { ListRunningUndos {} }
+query! { ListRunningUndos {} = 68, level: Four }
 
 impl QuerySpec for ListRunningUndos {
-    const NUMBER: u8 = 68;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = Vec<RunningUndo>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

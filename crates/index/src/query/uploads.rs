@@ -1,7 +1,8 @@
 //! ListMultipartUploads, ListParts, and uploads that were completed.
 
+use super::KeyFilter;
 use super::grouped::{Item, walk};
-use super::{KeyFilter, QuerySpec};
+use super::spec::{QuerySpec, query};
 use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::records::{CompletedRecord, PartPage, PartRecord, UploadRecord};
@@ -9,7 +10,7 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::data::all_parts;
 use crate::store::scan::{decode, key_of};
 use crate::store::{load, open_bucket};
-use esker_types::{BucketId, FormatLevel, ObjectKey, UploadId};
+use esker_types::{BucketId, ObjectKey, UploadId};
 use std::ops::ControlFlow;
 
 /// ListMultipartUploads.
@@ -24,10 +25,9 @@ pub struct ListUploads {
     /// Most entries and common prefixes together.
     pub limit: usize,
 }
-wire! { ListUploads { bucket, filter, after, limit } }
+query! { ListUploads { bucket, filter, after, limit } = 7, level: One }
 
 impl QuerySpec for ListUploads {
-    const NUMBER: u8 = 7;
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<UploadsPage>;
 
@@ -114,10 +114,9 @@ pub struct ListUploadParts {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListUploadParts { bucket, key, upload, after, limit } }
+query! { ListUploadParts { bucket, key, upload, after, limit } = 8, level: One }
 
 impl QuerySpec for ListUploadParts {
-    const NUMBER: u8 = 8;
     /// None if the bucket or the upload does not exist.
     type Answer = Option<PartsPage>;
 
@@ -173,12 +172,9 @@ pub struct GetCompletedUpload {
     /// The upload.
     pub upload: UploadId,
 }
-wire! { GetCompletedUpload { bucket, key, upload } }
+query! { GetCompletedUpload { bucket, key, upload } = 130, level: Five, is_lookup: true }
 
 impl QuerySpec for GetCompletedUpload {
-    const NUMBER: u8 = 130;
-    const LEVEL: FormatLevel = FormatLevel::Five;
-    const IS_LOOKUP: bool = true;
     /// None if no such upload is remembered, or if it is known to be of another key.
     type Answer = Option<CompletedUpload>;
 

@@ -1,6 +1,6 @@
 //! What buckets hold.
 
-use super::QuerySpec;
+use super::spec::{QuerySpec, query};
 use crate::codec::wire;
 use crate::keys;
 use crate::records::{AccountUsage, BucketPhase, BucketRecord, BucketUsage, Usage, UsageHistory};
@@ -8,7 +8,7 @@ use crate::rows::{ReadRows, RowsError};
 use crate::store::accounts::account_usage;
 use crate::store::scan::{bucket_of, collect, decode};
 use crate::store::{load, open_bucket};
-use esker_types::{BucketId, BucketName, FormatLevel};
+use esker_types::{BucketId, BucketName};
 
 /// What a bucket holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,12 +18,10 @@ pub struct GetUsage {
     /// Most prefixes.
     pub limit: usize,
 }
-wire! { GetUsage { bucket, limit } }
+query! { GetUsage { bucket, limit } = 19, level: Three }
 
 impl QuerySpec for GetUsage {
-    const NUMBER: u8 = 19;
     const ANSWER_TAG: &'static [u8] = &[20];
-    const LEVEL: FormatLevel = FormatLevel::Three;
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<UsageReport>;
 
@@ -64,12 +62,10 @@ pub struct ListUsages {
     /// Most entries.
     pub limit: usize,
 }
-wire! { ListUsages { after, limit } }
+query! { ListUsages { after, limit } = 20, level: Three }
 
 impl QuerySpec for ListUsages {
-    const NUMBER: u8 = 20;
     const ANSWER_TAG: &'static [u8] = &[21];
-    const LEVEL: FormatLevel = FormatLevel::Three;
     type Answer = Vec<(BucketId, BucketName, UsageReport)>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
@@ -91,11 +87,9 @@ pub struct GetUsageHistory {
     /// The incarnation.
     pub bucket: BucketId,
 }
-wire! { GetUsageHistory { bucket } }
+query! { GetUsageHistory { bucket } = 90, level: Four }
 
 impl QuerySpec for GetUsageHistory {
-    const NUMBER: u8 = 90;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     /// Empty if the bucket has no samples, or does not exist.
     type Answer = UsageHistory;
 
@@ -110,11 +104,9 @@ pub struct GetAccountUsage {
     /// The account, as its buckets name it.
     pub owner: String,
 }
-wire! { GetAccountUsage { owner } }
+query! { GetAccountUsage { owner } = 76, level: Four }
 
 impl QuerySpec for GetAccountUsage {
-    const NUMBER: u8 = 76;
-    const LEVEL: FormatLevel = FormatLevel::Four;
     type Answer = AccountUsage;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

@@ -1,7 +1,8 @@
 //! One version, and ListObjectVersions: keys in byte order, within a key newest first, objects and markers in that one order.
 
+use super::KeyFilter;
 use super::grouped::{Item, walk};
-use super::{KeyFilter, QuerySpec};
+use super::spec::{QueryHeader, QuerySpec, query};
 use crate::codec::{Malformed, Reader, Wire, Writer, wire};
 use crate::keys;
 use crate::records::{BucketRecord, ManifestRecord, VersionRecord};
@@ -24,11 +25,9 @@ pub struct GetVersion {
     /// What of it.
     pub detail: Detail,
 }
-wire! { GetVersion { bucket, key, version, detail } }
+query! { GetVersion { bucket, key, version, detail } = 4, level: One, is_lookup: true }
 
 impl QuerySpec for GetVersion {
-    const NUMBER: u8 = 4;
-    const IS_LOOKUP: bool = true;
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<VersionAnswer>;
 
@@ -160,10 +159,9 @@ pub struct ListVersions {
     /// Most entries and common prefixes together.
     pub limit: usize,
 }
-wire! { ListVersions { bucket, filter, after, limit } }
+query! { ListVersions { bucket, filter, after, limit } = 5, level: One }
 
 impl QuerySpec for ListVersions {
-    const NUMBER: u8 = 5;
     /// None if the bucket does not exist or is sealed.
     type Answer = Option<VersionsPage>;
 

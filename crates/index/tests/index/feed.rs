@@ -18,7 +18,7 @@ use esker_index::command::{
     UndoneKey, VersionRemoval,
 };
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{GetFeed, ListFeeds, PositionError, QuerySpec as _, ReadChanges};
+use esker_index::query::{GetFeed, ListFeeds, PositionError, QueryHeader as _, ReadChanges};
 use esker_index::records::{Cause, ChangeRecord, Event, Position, Requester, VersionEvent};
 use esker_types::{
     BucketId, BucketLock, FormatLevel, LegalHold, RequestId, Sequence, VersionId, VersionUuid,

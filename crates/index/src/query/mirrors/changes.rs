@@ -5,11 +5,12 @@ use super::{PAGE_BYTES, PAGE_ITEMS, feed_for};
 use crate::codec::{AtMost, wire};
 use crate::feed::PositionError;
 use crate::mirrors;
-use crate::query::{ChangePage, QuerySpec};
+use crate::query::ChangePage;
+use crate::query::spec::{QuerySpec, query};
 use crate::records::{Event, MirroredChange, Position, Role, VersionBody, VersionEvent};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::open_bucket;
-use esker_types::{BucketId, FormatLevel, Sequence, Timestamp};
+use esker_types::{BucketId, Sequence, Timestamp};
 
 /// A page of changes for a mirror.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +24,7 @@ pub struct ReadForMirror {
     /// Whether the replica may hold the query for a moment if no change follows `after` yet.
     pub waits: bool,
 }
-wire! { ReadForMirror { bucket, reader, after, waits } }
+query! { ReadForMirror { bucket, reader, after, waits } = 193, level: Five }
 
 /// The answer to [`ReadForMirror`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,8 +41,6 @@ pub struct MirrorChanges {
 wire! { MirrorChanges { changes as AtMost<PAGE_ITEMS>, sequence, horizon, settings_count } }
 
 impl QuerySpec for ReadForMirror {
-    const NUMBER: u8 = 193;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<MirrorChanges, PositionError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {

@@ -6,14 +6,14 @@ use crate::codec::{AtMost, wire};
 use crate::feed::{Feed, PositionError};
 use crate::keys::{self, RowKind};
 use crate::past;
-use crate::query::QuerySpec;
+use crate::query::spec::{QuerySpec, query};
 use crate::records::{
     BucketRecord, CopiedItem, CopyCursor, CopyNext, KeptRecord, Position, RemovalRecord, TraceRecord,
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::store::scan::{collect, decode, key_of};
 use crate::store::{load, number, open_bucket, rows_from};
-use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
+use esker_types::{BucketId, ObjectKey, Sequence};
 
 /// A page of a mirror's copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub struct CopyForMirror {
     /// Where the page begins.
     pub cursor: CopyCursor,
 }
-wire! { CopyForMirror { bucket, at, cursor } }
+query! { CopyForMirror { bucket, at, cursor } = 194, level: Five }
 
 /// The answer to [`CopyForMirror`]. Its versions have the tags, ACLs and locks of `end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,8 +40,6 @@ pub struct CopyPage {
 wire! { CopyPage { items as AtMost<PAGE_ITEMS>, next, end } }
 
 impl QuerySpec for CopyForMirror {
-    const NUMBER: u8 = 194;
-    const LEVEL: FormatLevel = FormatLevel::Five;
     type Answer = Option<Result<CopyPage, PositionError>>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
