@@ -1,7 +1,7 @@
 //! The delivery of one bucket's events or objects to one target (changes 7, 10, 29). Its position is that of a reader of the feed.
 
-use super::{Record, ReplicationProgress, record};
-use crate::codec::{Malformed, Reader, Writer, wire};
+use super::{Record, ReplicationProgress, record, trailing_field};
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::{FormatLevel, Sequence, Timestamp};
 
@@ -114,19 +114,5 @@ impl Record for DeliveryRecord {
         if self.replication.is_some() { group } else { FormatLevel::Four }
     }
 
-    fn write(&self, w: &mut Writer) {
-        self.write_base(w);
-        if let Some(progress) = &self.replication {
-            w.put(progress);
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_base(r)?;
-        Ok(DeliveryRecord { replication: Some(r.get()?), ..first })
-    }
-
-    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Self::read_base(r)
-    }
+    trailing_field!(replication);
 }

@@ -1,7 +1,7 @@
 //! A bucket's change feed and its readers (changes 2, 3). The changes themselves are in [`ChangeRecord`](super::ChangeRecord).
 
-use super::{Record, record};
-use crate::codec::{Malformed, Reader, Writer, wire};
+use super::{Record, record, trailing_field};
+use crate::codec::wire;
 use esker_types::{FormatLevel, Sequence, Timestamp};
 use std::fmt;
 
@@ -115,19 +115,5 @@ impl Record for ReaderRecord {
         if self.mirrored_at.is_some() { FormatLevel::Five } else { FormatLevel::Four }
     }
 
-    fn write(&self, w: &mut Writer) {
-        self.write_base(w);
-        if let Some(at) = self.mirrored_at {
-            w.time(at);
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_base(r)?;
-        Ok(ReaderRecord { mirrored_at: Some(r.time()?), ..first })
-    }
-
-    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Self::read_base(r)
-    }
+    trailing_field!(mirrored_at);
 }

@@ -1,7 +1,7 @@
 //! Rows of jobs. The index keeps a job's state and progress; what its kind, parameters and cursor mean is up to the runner.
 
-use super::Record;
-use crate::codec::{Malformed, Reader, Writer, wire};
+use super::{Record, trailing_field};
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, Timestamp};
 
@@ -157,19 +157,5 @@ impl Record for JobRecord {
         if self.secret.is_some() { FormatLevel::Five } else { FormatLevel::One }
     }
 
-    fn write(&self, w: &mut Writer) {
-        self.write_base(w);
-        if let Some(secret) = &self.secret {
-            w.bytes(secret);
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_base(r)?;
-        Ok(JobRecord { secret: Some(r.bytes()?), ..first })
-    }
-
-    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Self::read_base(r)
-    }
+    trailing_field!(secret);
 }

@@ -130,3 +130,26 @@ macro_rules! record {
     };
 }
 pub(crate) use record;
+
+/// The codec of a [`Record`] whose first version is its `wire! { base … }`, and whose second adds the value of one `Option`.
+/// Its [`format_level`](Record::format_level) must choose the second version exactly if that field is set.
+macro_rules! trailing_field {
+    ($field:ident) => {
+        fn write(&self, w: &mut $crate::codec::Writer) {
+            self.write_base(w);
+            if let Some(value) = &self.$field {
+                w.put(value);
+            }
+        }
+
+        fn read(r: &mut $crate::codec::Reader) -> Result<Self, $crate::codec::Malformed> {
+            let base = Self::read_base(r)?;
+            Ok(Self { $field: Some(r.get()?), ..base })
+        }
+
+        fn read_old(r: &mut $crate::codec::Reader, _version: u8) -> Result<Self, $crate::codec::Malformed> {
+            Self::read_base(r)
+        }
+    };
+}
+use trailing_field;

@@ -1,8 +1,8 @@
 //! Snapshots, their schedules, and the removed versions that are kept for them.
 
-use super::{Amount, AtLevelFive, Record, RemovedVersion, VersionRecord, record};
+use super::{Amount, AtLevelFive, Record, RemovedVersion, VersionRecord, record, trailing_field};
 use crate::clock::is_far_ahead;
-use crate::codec::{Malformed, Reader, Writer, wire};
+use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::{FormatLevel, Sequence, SnapshotName, Timestamp};
 
@@ -192,19 +192,5 @@ impl Record for KeptRecord {
         if self.foreign_acl.is_some() { group } else { FormatLevel::Four }
     }
 
-    fn write(&self, w: &mut Writer) {
-        self.write_base(w);
-        if let Some(acl) = &self.foreign_acl {
-            w.bytes(acl);
-        }
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_base(r)?;
-        Ok(KeptRecord { foreign_acl: Some(r.bytes()?), ..first })
-    }
-
-    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Self::read_base(r)
-    }
+    trailing_field!(foreign_acl);
 }
