@@ -8,6 +8,7 @@ use crate::records::{
 };
 use crate::rows::RowsError;
 use crate::store::data::decode_entry;
+use crate::store::scan::{field, malformed};
 use crate::store::version_in;
 use bytes::Bytes;
 use esker_types::{BucketName, DataId, FormatLevel, ManifestId, Sequence, UploadId, VersionId};
@@ -231,12 +232,4 @@ fn data_of(kind: RowKind, key: &[u8], value: &Bytes) -> Result<Vec<(DataId, u64)
 
 fn decode<T: Record>(key: &[u8], value: &Bytes) -> Result<T, RowsError> {
     T::decode(value.clone()).map_err(|error| RowsError::corrupt(key, error.to_string()))
-}
-
-fn field<const N: usize>(key: &[u8], at: usize) -> Result<[u8; N], RowsError> {
-    key.get(at..).and_then(|rest| rest.first_chunk().copied()).ok_or_else(|| malformed(key))
-}
-
-fn malformed(key: &[u8]) -> RowsError {
-    RowsError::corrupt(key, "malformed key")
 }

@@ -34,7 +34,7 @@ use crate::keys::{self, RowKind};
 use crate::records::{GroupRecord, Record, SettingKind};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
-use crate::store::scan::decode;
+use crate::store::scan::{decode, field, malformed};
 use bytes::Bytes;
 use esker_types::{BlobId, BucketId, BucketName, CHUNK_BYTES, FormatLevel, GroupId};
 use std::collections::BTreeMap;
@@ -348,15 +348,6 @@ impl<'a> Repair<'a> {
             Ok(())
         })
     }
-}
-
-fn malformed(row: &[u8]) -> RowsError {
-    RowsError::corrupt(row, "malformed key")
-}
-
-/// The `N` bytes of a row key from `at` on.
-fn field<const N: usize>(row: &[u8], at: usize) -> Result<[u8; N], RowsError> {
-    row.get(at..).and_then(|rest| rest.first_chunk().copied()).ok_or_else(|| malformed(row))
 }
 
 /// The bucket in a row key that begins with a tag and a bucket id.

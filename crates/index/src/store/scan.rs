@@ -14,6 +14,16 @@ pub(crate) fn decode<T: Record>(row: &[u8], value: bytes::Bytes) -> Result<T, Ro
     T::decode(value).map_err(|e| RowsError::corrupt(row, e.to_string()))
 }
 
+/// The error for a row key that does not have the fields of its kind.
+pub(crate) fn malformed(row: &[u8]) -> RowsError {
+    RowsError::corrupt(row, "malformed key")
+}
+
+/// The `N` bytes of a row key from `at` on.
+pub(crate) fn field<const N: usize>(row: &[u8], at: usize) -> Result<[u8; N], RowsError> {
+    row.get(at..).and_then(|rest| rest.first_chunk().copied()).ok_or_else(|| malformed(row))
+}
+
 /// Turns a row into something, or leaves it out.
 type Keep<'a, T> = dyn FnMut(&[u8], &bytes::Bytes) -> Result<Option<T>, RowsError> + 'a;
 
