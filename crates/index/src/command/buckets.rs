@@ -1,10 +1,10 @@
 //! Buckets: the directory of their names (group 0) and the incarnations that order versions.
 
 use super::ShareQuotas;
-use super::family::{Payload, Scope, command, family};
+use super::family::{Payload, Scope, command, extended_fields, family};
 use super::{CommandBody, CountUsage, Fields, Origin, PutAccountQuota, PutBucketQuota, SampleUsage};
 use crate::apply::{Applied, Context, buckets, locks};
-use crate::codec::{Malformed, Reader, Wire, Writer, wire};
+use crate::codec::{Malformed, Reader, wire};
 use crate::records::{InitialSettings, SettingKind};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketLock, BucketName, FormatLevel, GroupId, MfaDelete, VersioningState};
@@ -51,17 +51,7 @@ impl Payload for CreateBucket {
     const SCOPE: Scope = Scope::DirectoryGroup;
     const ADDS_DATA: bool = true;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if self.is_extended() {
-            w.put(&self.lock).put(&self.settings);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let create = Self::read_from(r)?;
-        Ok(CreateBucket { lock: r.get()?, settings: r.get()?, ..create })
-    }
+    extended_fields!(lock, settings);
 
     fn is_extended(&self) -> bool {
         self.lock.is_some() || !self.settings.is_empty()
@@ -103,17 +93,7 @@ impl Payload for OpenBucket {
     const EXTENDED_NUMBER: u8 = 17;
     const ADDS_DATA: bool = true;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if self.is_extended() {
-            w.put(&self.lock).put(&self.settings);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let open = Self::read_from(r)?;
-        Ok(OpenBucket { lock: r.get()?, settings: r.get()?, ..open })
-    }
+    extended_fields!(lock, settings);
 
     fn is_extended(&self) -> bool {
         self.lock.is_some() || !self.settings.is_empty()
@@ -191,21 +171,7 @@ impl Payload for PutVersioning {
     const EXTENDED_NUMBER: u8 = 18;
     const ADDS_DATA: bool = false;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if let Some(mfa_delete) = self.mfa_delete {
-            w.put(&mfa_delete);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let put = Self::read_from(r)?;
-        Ok(PutVersioning { mfa_delete: Some(r.get()?), ..put })
-    }
-
-    fn is_extended(&self) -> bool {
-        self.mfa_delete.is_some()
-    }
+    extended_fields!(Some(mfa_delete));
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::put_versioning(context, self)
@@ -233,21 +199,7 @@ impl Payload for PutBucketSetting {
     const LEVEL: FormatLevel = FormatLevel::Two;
     const ADDS_DATA: bool = true;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if let Some(known) = self.known {
-            w.u64(known);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let put = Self::read_from(r)?;
-        Ok(PutBucketSetting { known: Some(r.u64()?), ..put })
-    }
-
-    fn is_extended(&self) -> bool {
-        self.known.is_some()
-    }
+    extended_fields!(Some(known));
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         buckets::put_setting(context, self)

@@ -127,6 +127,58 @@ macro_rules! command {
 }
 pub(super) use command;
 
+/// In an `impl Payload`, writes and reads the fields that follow those of its `wire!` under its extended number.
+///
+/// - `Some(a)`: the value of one `Option`. The command is extended if that is set.
+/// - `a, b`: these fields, if its [`is_extended`](Payload::is_extended) says so.
+/// - `a, b; then a.encryption`: also the encryption of the attachments `a`, under its encrypted number.
+macro_rules! extended_fields {
+    (Some($field:ident)) => {
+        fn write(&self, w: &mut $crate::codec::Writer) {
+            w.put(self);
+            if let Some(value) = &self.$field {
+                w.put(value);
+            }
+        }
+
+        fn read_extended(r: &mut $crate::codec::Reader) -> Result<Self, $crate::codec::Malformed> {
+            let base: Self = r.get()?;
+            Ok(Self { $field: Some(r.get()?), ..base })
+        }
+
+        fn is_extended(&self) -> bool {
+            self.$field.is_some()
+        }
+    };
+    ($($field:ident),+ $(; then $attachments:ident.encryption)?) => {
+        fn write(&self, w: &mut $crate::codec::Writer) {
+            w.put(self);
+            if self.is_extended() {
+                $(w.put(&self.$field);)+
+                $(self.$attachments.write_encryption(w);)?
+            }
+        }
+
+        fn read_extended(r: &mut $crate::codec::Reader) -> Result<Self, $crate::codec::Malformed> {
+            let base: Self = r.get()?;
+            Ok(Self { $($field: r.get()?,)+ ..base })
+        }
+
+        $(
+            fn read_encrypted(r: &mut $crate::codec::Reader) -> Result<Self, $crate::codec::Malformed> {
+                let mut command = Self::read_extended(r)?;
+                command.$attachments.read_encryption(r)?;
+                Ok(command)
+            }
+
+            fn is_encrypted(&self) -> bool {
+                self.$attachments.encryption.is_some()
+            }
+        )?
+    };
+}
+pub(super) use extended_fields;
+
 /// Applies a command where it belongs.
 pub(super) fn run<P: Payload>(payload: &P, context: &mut Context<'_>) -> Applied {
     if P::SCOPE == Scope::DirectoryGroup && context.group_id != GroupId::DIRECTORY {

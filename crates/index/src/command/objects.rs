@@ -1,6 +1,6 @@
 //! Objects: PutObject, CopyObject and DeleteObject.
 
-use super::family::{Payload, family};
+use super::family::{Payload, extended_fields, family};
 use super::stripes::{STRIPES, read_stripes_field, with_stripes};
 use super::values::{attachment_fields, read_attachment_field};
 use super::{
@@ -8,7 +8,7 @@ use super::{
     Target, UndoKeys,
 };
 use crate::apply::{Applied, Context, objects};
-use crate::codec::{Malformed, OrZero, Reader, Wire, Writer, wire};
+use crate::codec::{Malformed, OrZero, Reader, wire};
 use crate::records::PartSummary;
 use esker_seal::{Salt, sealed_length};
 use esker_types::{DataId, ETagCondition, FormatLevel, Sequence, VersionId, WriteCondition};
@@ -57,31 +57,10 @@ impl Payload for PutObject {
     const ENCRYPTED_NUMBER: u8 = 100;
     const ADDS_DATA: bool = true;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if self.is_extended() {
-            w.put(&self.attachments);
-            self.attachments.write_encryption(w);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let put = Self::read_from(r)?;
-        Ok(PutObject { attachments: r.get()?, ..put })
-    }
+    extended_fields!(attachments; then attachments.encryption);
 
     fn is_extended(&self) -> bool {
         self.attachments.are_extended()
-    }
-
-    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
-        let mut put = Self::read_extended(r)?;
-        put.attachments.read_encryption(r)?;
-        Ok(put)
-    }
-
-    fn is_encrypted(&self) -> bool {
-        self.attachments.encryption.is_some()
     }
 
     fn fields(&self) -> Fields {
@@ -150,31 +129,10 @@ impl Payload for CopyObject {
     const ENCRYPTED_NUMBER: u8 = 101;
     const ADDS_DATA: bool = true;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if self.is_extended() {
-            w.put(&self.attachments).put(&self.tagging);
-            self.attachments.write_encryption(w);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let copy = Self::read_from(r)?;
-        Ok(CopyObject { attachments: r.get()?, tagging: r.get()?, ..copy })
-    }
+    extended_fields!(attachments, tagging; then attachments.encryption);
 
     fn is_extended(&self) -> bool {
         self.attachments.are_extended() || self.tagging != TaggingDirective::Copy
-    }
-
-    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
-        let mut copy = Self::read_extended(r)?;
-        copy.attachments.read_encryption(r)?;
-        Ok(copy)
-    }
-
-    fn is_encrypted(&self) -> bool {
-        self.attachments.encryption.is_some()
     }
 
     fn fields(&self) -> Fields {
@@ -216,18 +174,7 @@ impl Payload for DeleteObject {
     const EXTENDED_NUMBER: u8 = 25;
     const ADDS_DATA: bool = false;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if self.is_extended() {
-            w.put(&self.author).put(&self.governance);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let delete = Self::read_from(r)?;
-        let author = r.option(Reader::text)?;
-        Ok(DeleteObject { author, governance: r.get()?, ..delete })
-    }
+    extended_fields!(author, governance);
 
     fn is_extended(&self) -> bool {
         self.author.is_some() || self.governance != Governance::Respected

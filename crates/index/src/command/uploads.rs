@@ -1,6 +1,6 @@
 //! Multipart uploads.
 
-use super::family::{Payload, command, family};
+use super::family::{Payload, command, extended_fields, family};
 use super::stripes::{read_stripes_field, with_stripes};
 use super::values::{attachment_fields, read_attachment_field};
 use super::{Attachments, CommandBody, CompletePart, Fields, StoredData, Target};
@@ -42,31 +42,10 @@ impl Payload for CreateUpload {
     const ENCRYPTED_NUMBER: u8 = 102;
     const ADDS_DATA: bool = true;
 
-    fn write(&self, w: &mut Writer) {
-        self.write_to(w);
-        if self.is_extended() {
-            w.put(&self.attachments);
-            self.attachments.write_encryption(w);
-        }
-    }
-
-    fn read_extended(r: &mut Reader) -> Result<Self, Malformed> {
-        let create = Self::read_from(r)?;
-        Ok(CreateUpload { attachments: r.get()?, ..create })
-    }
+    extended_fields!(attachments; then attachments.encryption);
 
     fn is_extended(&self) -> bool {
         self.attachments.are_extended()
-    }
-
-    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
-        let mut create = Self::read_extended(r)?;
-        create.attachments.read_encryption(r)?;
-        Ok(create)
-    }
-
-    fn is_encrypted(&self) -> bool {
-        self.attachments.encryption.is_some()
     }
 
     fn fields(&self) -> Fields {
