@@ -179,15 +179,15 @@ pub struct ConsoleProbe {
     metrics: Render,
     buckets: BucketMetrics,
     waiting: Arc<Waiting>,
-    /// Cancelled once the gateway goes by the keys of this start. Until then it may accept replaced root keys.
-    keys_settled: CancellationToken,
+    /// Cancelled when the start has ended. Until then the gateway may accept root keys that this start replaces.
+    started: CancellationToken,
 }
 
 impl ConsoleProbe {
     /// A probe without a node yet. `metrics` renders Prometheus' text format.
-    pub fn new(metrics: Render, waiting: Arc<Waiting>, keys_settled: CancellationToken) -> ConsoleProbe {
+    pub fn new(metrics: Render, waiting: Arc<Waiting>, started: CancellationToken) -> ConsoleProbe {
         let (node, buckets) = (watch::Sender::new(None), BucketMetrics::default());
-        ConsoleProbe { node, metrics, buckets, waiting, keys_settled }
+        ConsoleProbe { node, metrics, buckets, waiting, started }
     }
 
     /// Answers for this node from now on.
@@ -199,7 +199,7 @@ impl ConsoleProbe {
         self.node.borrow().clone()
     }
 
-    /// Whether the node can serve requests now, whatever its keys; the reason if not.
+    /// Whether the node can serve requests now, even if its start has not ended; the reason if not.
     pub fn check_node(&self) -> Result<(), String> {
         self.node().ok_or_else(|| self.starting())?.check()
     }
@@ -207,11 +207,7 @@ impl ConsoleProbe {
     /// Whether clients should come; the reason if not.
     pub fn check(&self) -> Result<(), String> {
         self.check_node()?;
-        if self.keys_settled.is_cancelled() {
-            Ok(())
-        } else {
-            Err("the node is starting: checking its keys".to_owned())
-        }
+        if self.started.is_cancelled() { Ok(()) } else { Err("the node is starting".to_owned()) }
     }
 
     fn starting(&self) -> String {

@@ -283,11 +283,12 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         // The gateway may have read root's keys before this start replaced them.
         objects.identities.look_now().await;
     }
+    // Before the banner, whose readers may probe at once.
+    ways.announced.cancel();
     if let Some(address) = website_address {
         banner::websites(scheme, address);
     }
     announce(settings, &nodes, keys, scheme, (addresses.0, addresses.1, metrics_address));
-    ways.announced.cancel();
     Ok(Running { nodes, ends, serving, console, ways })
 }
 
