@@ -3,7 +3,10 @@
 use std::process::Command;
 
 fn simulate(args: &[&str]) -> (bool, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_esker-sim")).args(args).output().expect("it runs");
+    // A long run names its optimised build.
+    let simulator =
+        std::env::var_os("ESKER_SIM_BIN").unwrap_or_else(|| env!("CARGO_BIN_EXE_esker-sim").into());
+    let output = Command::new(simulator).args(args).output().expect("it runs");
     (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
 }
 

@@ -36,27 +36,8 @@ impl Build {
             packages.find(|package| package["name"] == "e2e").and_then(|it| it["targets"].as_array());
         let tests = targets.into_iter().flatten().filter(|target| target["kind"][0] == "test");
         let named = tests.filter_map(|target| target["name"].as_str()).flat_map(|name| ["--test", name]);
-        let args: Vec<_> = ["--workspace", "--bins"].into_iter().chain(named).collect();
-        match length {
-            Length::Short => Build::of(workspace, &args),
-            Length::Long => {
-                let optimised =
-                    Build::of(workspace, &[&args[..], &["--config", ".cargo/long.toml"]].concat())?;
-                optimised.linked_into(&workspace.target().join("long"))
-            }
-        }
-    }
-
-    /// Keeps the programs in a folder of their own, since a build with other settings replaces those in `target/debug`.
-    fn linked_into(mut self, folder: &Path) -> Result<Build, TaskError> {
-        for (name, path) in &mut self.programs {
-            let link = folder.join(name);
-            let _ = std::fs::remove_file(&link);
-            let linked = std::fs::create_dir_all(folder).and_then(|()| std::fs::hard_link(&*path, &link));
-            linked.map_err(|source| TaskError::File { path: link.clone(), source })?;
-            *path = link;
-        }
-        Ok(self)
+        let profile = if length == Length::Long { "--profile=long" } else { "--profile=dev" };
+        Build::of(workspace, &["--workspace", "--bins", profile].into_iter().chain(named).collect::<Vec<_>>())
     }
 
     /// Compiles every target, at the lowest priority.
@@ -137,7 +118,7 @@ fn test_of(message: &Value) -> Option<TestProgram> {
         None => folder.file_name()?.to_string_lossy().into_owned(),
     };
     let target = if kind == "lib" { kind.to_owned() } else { format!("{kind} {name}") };
-    Some(TestProgram { package, target, executable, folder })
+    Some(TestProgram { package, target, executable, folder, simulator: None })
 }
 
 #[cfg(test)]

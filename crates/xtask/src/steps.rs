@@ -1,6 +1,6 @@
 //! What `verify` runs, in order: cheap checks first, so that a slip is told within seconds.
 //!
-//! One build with the `dev` profile serves all tests and images; a long run optimises the programs. No release build is made. Every cargo
+//! One build with the `dev` profile serves all tests and images; a long run adds the `long` profile. No release build is made. Every cargo
 //! call is `--locked`, so that `Cargo.lock` stays as it is.
 
 use crate::build::{self, Build};
@@ -194,7 +194,10 @@ fn unit_tests(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
 }
 
 fn pure_tests(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
-    let programs = context.tests(|program| PURE.contains(&program.package.as_str()))?;
+    let mut programs = context.tests(|program| PURE.contains(&program.package.as_str()))?;
+    for program in programs.iter_mut().filter(|program| program.package == "esker-sim") {
+        program.simulator = Some(context.build()?.program("esker-sim")?.to_owned());
+    }
     test_programs::run_all(part.share(programs), context.length, Priority::Lowest(part.budget))
 }
 

@@ -20,6 +20,8 @@ pub(crate) struct TestProgram {
     pub(crate) executable: PathBuf,
     /// Where tests expect to run: the package's folder.
     pub(crate) folder: PathBuf,
+    /// The simulator that it runs in place of the one of its own build.
+    pub(crate) simulator: Option<PathBuf>,
 }
 
 /// How test programs share the processors with other steps.
@@ -75,6 +77,7 @@ impl TestProgram {
     pub(crate) fn command(&self) -> Command {
         let mut command = Command::new(&self.executable);
         command.current_dir(&self.folder).env("CARGO_MANIFEST_DIR", &self.folder);
+        command.envs(self.simulator.iter().map(|path| ("ESKER_SIM_BIN", path)));
         command
     }
 }
