@@ -224,6 +224,8 @@ async fn run(events: Vec<Event>, level: FormatLevel, upgrade: Index) {
         nodes: 4,
         groups: 8,
         audit_interval: Duration::from_secs(300),
+        // What a failed upload left on a node that then leaves the group goes only as an orphan.
+        orphan_age: Duration::from_secs(600),
         level,
         ..Options::default()
     };
