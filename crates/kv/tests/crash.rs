@@ -172,8 +172,9 @@ fn table_files(dir: &Path) -> Vec<std::path::PathBuf> {
     spaces.flat_map(|space| entries(&space).chain(entries(&space.join("tables")))).collect()
 }
 
-/// Kills a reclaiming process once it has made so many files.
-fn kill_after_new_files(dir: &Path, count: usize) {
+/// Kills a reclaiming process once it has made so many files, or has freed all but `live_bytes`: on a busy machine, an earlier
+/// kill may have come so late that too little work is left.
+fn kill_after_new_files(dir: &Path, count: usize, live_bytes: u64) {
     /// Far longer than a step takes.
     const IDLE_LOOKS_MAX: usize = 60_000;
     let mut seen = table_files(dir);
@@ -187,9 +188,11 @@ fn kill_after_new_files(dir: &Path, count: usize) {
         .unwrap();
     let is_reached = (0..IDLE_LOOKS_MAX).any(|_| {
         std::thread::park_timeout(std::time::Duration::from_micros(500));
-        let new: Vec<_> = table_files(dir).into_iter().filter(|file| !seen.contains(file)).collect();
+        let files = table_files(dir);
+        let bytes: u64 = files.iter().flat_map(|file| file.metadata()).map(|file| file.len()).sum();
+        let new: Vec<_> = files.into_iter().filter(|file| !seen.contains(file)).collect();
         seen.extend(new);
-        seen.len() >= goal
+        seen.len() >= goal || bytes < live_bytes + live_bytes / 8
     });
     process.kill().unwrap();
     assert!(process.wait().unwrap().code().is_none(), "the process failed before it was killed");
@@ -217,7 +220,8 @@ fn kills_during_reclamation_lose_no_row_and_revive_none() {
             // A rewrite makes a table, then a version with it, then a version without the original. The first
             // process begins by flushing the tombstones.
             for files in [3, 1, 2, 3] {
-                kill_after_new_files(dir.path(), files + round % 3);
+                let live_bytes = BULK_ROWS / kept * bulk_value(0).len() as u64;
+                kill_after_new_files(dir.path(), files + round % 3, live_bytes);
                 // A copy, since an open store would finish the work that the next process is to be killed in.
                 let copy = tempfile::tempdir().unwrap();
                 let copied = Command::new("cp").arg("-rT").args([dir.path(), copy.path()]).status();
