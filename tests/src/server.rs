@@ -346,7 +346,8 @@ pub fn binary() -> PathBuf {
     if let Some(path) = std::env::var_os("ESKER_BIN") {
         return PathBuf::from(path);
     }
-    let candidates = ["debug", "release", "dist"].map(|profile| target_dir().join(profile).join("esker"));
+    let candidates =
+        ["debug", "long", "release", "dist"].map(|profile| target_dir().join(profile).join("esker"));
     let built = |path: &PathBuf| path.metadata().and_then(|file| file.modified()).ok();
     let newest = candidates.into_iter().filter(|path| path.is_file()).max_by_key(built);
     newest.unwrap_or_else(|| panic!("no esker binary in {}: run `cargo build` first", target_dir().display()))

@@ -18,7 +18,7 @@ pub(crate) struct BenchArgs {
     /// Compare with MinIO, SeaweedFS and Garage, as far as they are on the PATH (three nodes: MinIO only); a whole run writes docs/performance.md
     #[arg(long, conflicts_with = "long")]
     peers: bool,
-    /// Measure a build with --release, which is compiled ten minutes sooner than the one for production
+    /// Measure a build with --release, which compiles sooner but does not optimise jobs; writes nothing
     #[arg(long)]
     release: bool,
     /// Do everything once and as small as it can be, to see that it works
@@ -41,6 +41,7 @@ impl BenchArgs {
     fn is_published(&self) -> bool {
         self.peers
             && !self.brief
+            && !self.release
             && self.baseline.is_none()
             && self.rounds.is_none()
             && self.filters.is_empty()
@@ -56,7 +57,6 @@ pub(crate) fn bench(workspace: &Workspace, args: &BenchArgs) -> Result<(), TaskE
             changed: !git(&["status", "--porcelain", "--untracked-files=no"])?.is_empty(),
             date: output(Command::new("date").args(["-u", "+%Y-%m-%d"]))?,
             machine: format!("{}, {}", machine(), processor_and_kernel()),
-            flags: if args.release { " --release" } else { "" },
         })
     };
     // Before the build, and before the chart changes.
@@ -101,15 +101,14 @@ struct Facts {
     changed: bool,
     date: String,
     machine: String,
-    flags: &'static str,
 }
 
 fn render(facts: &Facts, tables: &str) -> String {
-    let Facts { commit, changed, date, machine, flags } = facts;
+    let Facts { commit, changed, date, machine } = facts;
     let (commit, date) = (commit.trim(), date.trim());
     let changed = if *changed { ", with changes" } else { "" };
     format!(
-        "Measured with `cargo xtask bench --peers{flags}`, which also writes this section and the chart. \
+        "Measured with `cargo xtask bench --peers`, which also writes this section and the chart. \
          Commit `{commit}`{changed}, {date}, on {machine}.\n{tables}"
     )
 }
@@ -128,13 +127,7 @@ mod tests {
 
     fn facts() -> Facts {
         let text = str::to_owned;
-        Facts {
-            commit: text("abc\n"),
-            changed: true,
-            date: text("2026-01-02\n"),
-            machine: text("2 cores"),
-            flags: "",
-        }
+        Facts { commit: text("abc\n"), changed: true, date: text("2026-01-02\n"), machine: text("2 cores") }
     }
 
     #[test]

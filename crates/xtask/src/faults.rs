@@ -26,9 +26,9 @@ pub(crate) struct FaultsArgs {
     /// Cause each fault only a few times, as `verify` does
     #[arg(long)]
     short: bool,
-    /// Run the release build, which takes longer to make and less to run
+    /// Run the build for production, which takes longer to make and less to run
     #[arg(long)]
-    release: bool,
+    dist: bool,
     /// Run only trials whose name contains one of these; writes nothing
     filters: Vec<String>,
 }
@@ -36,7 +36,7 @@ pub(crate) struct FaultsArgs {
 /// Runs the trials, and writes the results of a whole run, whether it succeeded or not.
 pub(crate) fn report(workspace: &Workspace, args: &FaultsArgs) -> Result<(), TaskError> {
     cluster::namespaces()?;
-    let (profile, folder) = if args.release { ("release", "release") } else { ("dev", "debug") };
+    let (profile, folder) = if args.dist { ("dist", "dist") } else { ("dev", "debug") };
     run(&mut workspace.cargo(&["build", "--package", "esker", "--bin", "esker", "--profile", profile]))?;
     let commit = output(Command::new("git").current_dir(workspace.root()).args(["rev-parse", "HEAD"]))?;
     let notes = workspace.target().join("fault-notes.txt");
@@ -52,8 +52,7 @@ pub(crate) fn report(workspace: &Workspace, args: &FaultsArgs) -> Result<(), Tas
     if !args.filters.is_empty() {
         return ended;
     }
-    let facts =
-        Facts { commit: commit.trim(), machine: &machine(), release: args.release, time: start.elapsed() };
+    let facts = Facts { commit: commit.trim(), machine: &machine(), dist: args.dist, time: start.elapsed() };
     let verdict = match &ended {
         Ok(()) => "Every trial passed.",
         Err(_) => "**Not every trial passed.**",
@@ -67,13 +66,13 @@ pub(crate) fn report(workspace: &Workspace, args: &FaultsArgs) -> Result<(), Tas
 struct Facts<'a> {
     commit: &'a str,
     machine: &'a str,
-    release: bool,
+    dist: bool,
     time: Duration,
 }
 
 fn render(facts: &Facts<'_>, verdict: &str, notes: &str) -> String {
-    let Facts { commit, machine, release, time } = facts;
-    let build = if *release { " --release" } else { "" };
+    let Facts { commit, machine, dist, time } = facts;
+    let build = if *dist { " --dist" } else { "" };
     let minutes = time.as_secs() / 60;
     format!(
         "Measured with `cargo xtask faults{build}`, which also writes this section. \
