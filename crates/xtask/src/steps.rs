@@ -314,15 +314,13 @@ fn end_to_end_clients(context: &Context<'_>, part: Part) -> Result<(), TaskError
             "ESKER_AWS_CLI is not set (conda-forge's package awscli; see docs/developing.md)".to_owned(),
         ));
     }
-    let venv = venv::ensure(context.workspace)?;
     let args =
         [context.sample(&CLIENTS_SAMPLE), skipping(&[MC, OPENTOFU]), skipping(&LARGE_FOLDERS)].concat();
-    end_to_end(context, part, "test clients", &args, &[("ESKER_E2E_VENV", &venv)])
+    end_to_end(context, part, "test clients", &args, &[])
 }
 
 fn end_to_end_large_folders(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
-    let venv = venv::ensure(context.workspace)?;
-    end_to_end(context, part, "test clients", &LARGE_FOLDERS, &[("ESKER_E2E_VENV", &venv)])
+    end_to_end(context, part, "test clients", &LARGE_FOLDERS, &[])
 }
 
 /// As [`need`], for a program that Debian does not have.
@@ -344,9 +342,8 @@ fn end_to_end_imports(context: &Context<'_>, part: Part) -> Result<(), TaskError
     if context.length == Length::Long {
         need_from_conda_forge("weed", &["version"], "seaweedfs")?;
     }
-    let venv = venv::ensure(context.workspace)?;
     let args = [context.sample(&IMPORTS_SAMPLE), vec!["--test-threads=2"]].concat();
-    end_to_end(context, part, "test imports", &args, &[("ESKER_E2E_VENV", &venv)])
+    end_to_end(context, part, "test imports", &args, &[])
 }
 
 fn end_to_end_mc_and_opentofu(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
@@ -355,17 +352,14 @@ fn end_to_end_mc_and_opentofu(context: &Context<'_>, part: Part) -> Result<(), T
     if std::env::var_os("ESKER_AWS_PROVIDER").is_none() {
         return Err(TaskError::Missing("ESKER_AWS_PROVIDER is not set (see docs/developing.md)".to_owned()));
     }
-    let venv = venv::ensure(context.workspace)?;
-    end_to_end(context, part, "test clients", &[MC, OPENTOFU], &[("ESKER_E2E_VENV", &venv)])
+    end_to_end(context, part, "test clients", &[MC, OPENTOFU], &[])
 }
 
 /// The image, the Compose files and the Helm chart. They wait for health checks most of the time, so two run at once.
 fn end_to_end_containers(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
-    let venv = venv::ensure(context.workspace)?;
-    let helm = helm::ensure(context.workspace, &venv)?;
+    let helm = helm::ensure(context.workspace, &venv::ensure(context.workspace)?)?;
     let images = containers::images(context.workspace, context.build()?.program("esker")?)?;
     let variables = [
-        ("ESKER_E2E_VENV", venv.as_path()),
         ("ESKER_HELM", helm.as_path()),
         ("ESKER_IMAGE", Path::new(&images.esker)),
         ("HAPROXY_IMAGE", Path::new(&images.debian)),
@@ -394,7 +388,7 @@ fn end_to_end(
     }
     let options = args.iter().filter(|arg| arg.starts_with("--") && **arg != "--skip");
     command.args(options).arg("--exact").args(tests).env("ESKER_BIN", build.program("esker")?);
-    command.envs(variables.iter().copied());
+    command.env("ESKER_E2E_VENV", venv::ensure(context.workspace)?).envs(variables.iter().copied());
     let threads: Option<usize> =
         args.iter().find_map(|arg| arg.strip_prefix("--test-threads=")?.parse().ok());
     let limits = Limits { time: Some(part.budget), threads: threads.unwrap_or_else(test_programs::cores) };

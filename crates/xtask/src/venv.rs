@@ -5,6 +5,7 @@ use crate::workspace::Workspace;
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 
 /// The pins, from the root.
 const REQUIREMENTS: &str = "tests/requirements.txt";
@@ -15,6 +16,9 @@ const S3FS_REQUIREMENTS: &str = "tests/requirements-s3fs.txt";
 ///
 /// [`TaskError::Missing`] without `python3 -m venv`, or where packages can't be fetched.
 pub(crate) fn ensure(workspace: &Workspace) -> Result<PathBuf, TaskError> {
+    // Two test programs may start together.
+    static MAKING: Mutex<()> = Mutex::new(());
+    let _making = MAKING.lock().unwrap_or_else(PoisonError::into_inner);
     let folder = workspace.target().join("e2e-venv");
     let fingerprint =
         fingerprint(&[workspace.read(REQUIREMENTS)?, workspace.read(S3FS_REQUIREMENTS)?].concat());
