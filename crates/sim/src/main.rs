@@ -12,6 +12,7 @@ use esker_sim::mutants::Mutant;
 use esker_sim::run::{Report, run};
 use esker_sim::scale::{self, Shape};
 use esker_sim::world::plan::Features;
+use std::ops::Range;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
@@ -23,7 +24,7 @@ struct Cli {
     /// Run one seed.
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     seed: Option<u64>,
-    /// Run these seeds, each in a process of its own.
+    /// Run these ranges of seeds, separated by commas; each seed has a process of its own.
     #[arg(long, value_name = "A..B")]
     seeds: Option<String>,
     /// Instead of seeds, count what requests cost in clusters of these sizes, and how they heal.
@@ -83,15 +84,15 @@ fn main() -> ExitCode {
     }
     match (cli.seed, &cli.seeds) {
         (Some(seed), _) if !cli.twice => one(seed, &cli),
-        (Some(seed), _) => many(seed..seed + 1, &cli),
-        (None, Some(range)) => match parse(range) {
-            Some(range) => many(range, &cli),
+        (Some(seed), _) => many(&[Range { start: seed, end: seed + 1 }], &cli),
+        (None, Some(range)) => match range.split(',').map(parse).collect::<Option<Vec<_>>>() {
+            Some(ranges) => many(&ranges, &cli),
             None => {
                 println!("{range:?} is not a range of seeds, such as 0..200");
                 ExitCode::FAILURE
             }
         },
-        (None, None) => many(0..20, &cli),
+        (None, None) => many(&[Range { start: 0, end: 20 }], &cli),
     }
 }
 
@@ -100,7 +101,7 @@ fn main() -> ExitCode {
 const TIME_MAX: Duration = Duration::from_secs(1200);
 const STACK_BYTES: usize = 8 << 20;
 
-fn parse(range: &str) -> Option<std::ops::Range<u64>> {
+fn parse(range: &str) -> Option<Range<u64>> {
     let (from, to) = range.split_once("..")?;
     Some(from.parse().ok()?..to.parse().ok()?)
 }
@@ -170,18 +171,16 @@ fn show(report: &Report, took: Duration, cli: &Cli) -> ExitCode {
 }
 
 /// Runs each seed in a process of its own: what a process counts begins anew.
-fn many(seeds: std::ops::Range<u64>, cli: &Cli) -> ExitCode {
+fn many(ranges: &[Range<u64>], cli: &Cli) -> ExitCode {
     let began = Instant::now();
     let limit = cli.within.map(Duration::from_secs);
-    let next = AtomicU64::new(seeds.start);
+    let (seeds, ran) = (Mutex::new(ranges.iter().cloned().flatten()), AtomicU64::new(0));
     let failed = Mutex::new(Vec::new());
     let coverage = Coverage::default();
     let worker = || {
         while limit.is_none_or(|limit| began.elapsed() < limit) {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= seeds.end {
-                return;
-            }
+            let Some(seed) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next() else { return };
+            ran.fetch_add(1, Ordering::Relaxed);
             let can_show_mutant = cli.mutant.is_none_or(|mutant| Features::can_show(seed, mutant));
             if can_show_mutant && !seed_passes(seed, cli, &coverage) {
                 failed.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
@@ -192,7 +191,7 @@ fn many(seeds: std::ops::Range<u64>, cli: &Cli) -> ExitCode {
         }
     };
     std::thread::scope(|scope| (0..cli.jobs.max(1)).for_each(|_| drop(scope.spawn(worker))));
-    let ran = next.into_inner().min(seeds.end) - seeds.start;
+    let ran = ran.into_inner();
     let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
     println!("{ran} seeds in {:.1} s, failed: {failed:?}", began.elapsed().as_secs_f64());
     if cli.coverage.is_some() {
