@@ -66,7 +66,8 @@ struct Cli {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     if let Some(level) = &cli.log {
-        let filter = tracing_subscriber::EnvFilter::new(level);
+        // Requests' spans add a header to calls between nodes, which would make it another run.
+        let filter = tracing_subscriber::EnvFilter::new(format!("{level},{}=off", esker_rpc::trace::TARGET));
         tracing_subscriber::fmt().with_env_filter(filter).without_time().init();
     }
     if !cli.scale.is_empty() {
