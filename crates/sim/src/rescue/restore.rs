@@ -69,6 +69,7 @@ fn fill(
     let mut settings = node::settings(machine, &cluster.plan);
     settings.cluster.new_cluster.erasure = cluster.scale.features.coding.as_ref().map(|_| ErasureMode::Auto);
     let mut cut = random.chance(1, 2).then(|| Duration::from_millis(random.below(INTERRUPTION_MILLIS_MAX)));
+    let mut is_repeated = false;
     loop {
         let command = Command::Restore(arguments(flags), given(settings.clone()));
         let (host, limit) = (stopped(machine, &cluster.plan, vault), cut.take().unwrap_or(Duration::MAX));
@@ -79,8 +80,13 @@ fn fill(
             ended
         });
         cluster.note(format_args!("operator: esker restore on {}: {ended:?}", machine.name));
-        if let Ok(ended) = ended {
-            return ended.map(drop).map_err(|error| format!("esker restore: {error}"));
+        match ended {
+            Err(_) => is_repeated = true,
+            // The power failed after the directory was complete. The checks that follow show whether it is.
+            Ok(Err(error)) if is_repeated && error.to_string().contains("holds a node's data") => {
+                return Ok(());
+            }
+            Ok(ended) => return ended.map(drop).map_err(|error| format!("esker restore: {error}")),
         }
     }
 }
