@@ -1,4 +1,4 @@
-//! No version goes that is current, locked, or not yet due: neither by the true time, nor by its group's.
+//! No version goes that is current, locked, or not yet due. A lock must have ended both by the true time and by its group's.
 //!
 //! The dates are computed here and not by the product's calendar, and locks are those that the client asked for.
 
@@ -44,13 +44,15 @@ impl Expiry {
         self.applied = rows.applied;
         let before = std::mem::replace(&mut self.present, versions.iter().map(|it| it.sequence).collect());
         self.seen.extend(versions.into_iter().map(|version| (version.sequence, version)));
-        before.difference(&self.present).try_for_each(|gone| self.judge(&self.seen[gone], &cluster.oracle))
+        before.difference(&self.present).try_for_each(|gone| self.judge(&self.seen[gone], cluster))
     }
 
-    fn judge(&self, gone: &VersionEntry, oracle: &Oracle) -> Result<(), String> {
+    fn judge(&self, gone: &VersionEntry, cluster: &Cluster) -> Result<(), String> {
+        let oracle = &cluster.oracle;
         let wrong = |why: String| Err(format!("{gone:?} was removed by {:?}, although {why}", self.time));
         let Some(due) = self.due(gone) else { return wrong("it was current".to_owned()) };
-        if self.time < due {
+        // The job decides this, and the leader that applies its command may be a new one whose clock is behind.
+        if self.time.max(cluster.time.now()) < due {
             return wrong(format!("it is due at {due:?}"));
         }
         let lock = gone.record.object().map(|object| oracle.lock_of(value_of(object))).unwrap_or_default();
