@@ -27,7 +27,7 @@ pub(super) struct Lead {
 }
 
 impl Lead {
-    /// Reports the members if the entry, which may be old, has others.
+    /// Reports the members if the entry, which may be old, has others. Keeps the group at the format level of group 0.
     pub(super) async fn report(
         &mut self,
         group: &Arc<Group>,
@@ -40,12 +40,15 @@ impl Lead {
         let has_news = voters != entry.voters || !entry.holders.iter().all(is_needed);
         let may_open = !entry.is_open() && entry.has_wanted_voters();
         let is_repeated = may_open && self.reported_at.is_none_or(|at| at.elapsed() >= REPEAT);
-        if entry.phase == GroupPhase::Abandoned || !(has_news || is_repeated) {
+        let level = directory.rows().level();
+        let is_behind = group.rows().level() < level;
+        // Finishing an upgrade raises the open groups, and so misses one that opens meanwhile.
+        let was_missed = is_behind && entry.is_open();
+        if entry.phase == GroupPhase::Abandoned || !(has_news || is_repeated || was_missed) {
             return Ok(());
         }
         self.reported_at = Some(Instant::now());
-        let level = directory.rows().level();
-        if !entry.is_open() && group.rows().level() < level {
+        if is_behind {
             let raised = group.propose_own(RaiseLevel { level }.into()).await?;
             raised.map_err(|refusal| MetadataError::Failed(refusal.to_string()))?;
         }
