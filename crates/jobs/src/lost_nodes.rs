@@ -6,7 +6,7 @@ use crate::settings::JobSettings;
 use crate::telemetry::NODES_LOST_TOTAL;
 use esker_cluster::stripe::{Census, Dependents, WalkReport, estimate_dependents};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
-use esker_index::command::SetNodeState;
+use esker_index::command::{BanShards, SetNodeState};
 use esker_types::{GroupId, NodeId, NodeState};
 use futures::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -56,6 +56,14 @@ impl LeaderJob for LostNodes {
                 return Ok(());
             }
             let Some(node) = planning::lost_node(view, lost_after, &liveness, &needed) else { return Ok(()) };
+            // Others may still reach the node, and have committed a shard on it since the count.
+            if view.erasure().ever_on {
+                for group in view.raft_groups().open() {
+                    if self.census.proposer.propose(group, BanShards { node }.into()).await?.is_err() {
+                        return Ok(());
+                    }
+                }
+            }
             tracing::warn!(%node, ?lost_after, "a node has not answered for too long: declaring it lost");
             let body = SetNodeState { node, state: NodeState::Lost }.into();
             let _ = self.census.proposer.propose(GroupId::DIRECTORY, body).await??;

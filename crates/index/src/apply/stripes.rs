@@ -83,8 +83,7 @@ fn known_length(rows: &dyn ReadRows, data: DataId) -> Result<Option<u64>, RowsEr
     Ok(extents.iter().find(|extent| extent.data == data).map(|extent| extent.length))
 }
 
-/// New shards need unused ids, and nodes that store data and have not left (erasure 38). A further group knows only of the
-/// nodes that are being removed.
+/// New shards need unused ids, and nodes that store data and have not left (erasure 38). A further group knows only of bans.
 pub(super) fn check_new_shards<'s>(
     context: &Context<'_>,
     shards: impl Iterator<Item = &'s ShardRef>,
@@ -93,14 +92,14 @@ pub(super) fn check_new_shards<'s>(
         if context.rows.get(&keys::data(data))?.is_some() {
             refuse!(Refusal::DataSettled);
         }
-        let is_fit = if context.group_id == GroupId::DIRECTORY {
-            let record: Option<NodeRecord> = load(context.rows, &keys::node(node))?;
-            record.is_some_and(|record| record.takes_part() && record.info.roles.has(NodeRole::Storage))
-        } else {
-            load(context.rows, &keys::shard_ban(node))?
-                .is_none_or(|ban: ShardBan| ban.until <= context.time())
-        };
-        if !is_fit {
+        let is_directory = context.group_id == GroupId::DIRECTORY;
+        let stores_data =
+            |record: NodeRecord| record.takes_part() && record.info.roles.has(NodeRole::Storage);
+        let is_fit = !is_directory || load(context.rows, &keys::node(node))?.is_some_and(stores_data);
+        let is_banned = (!is_directory || context.group.level >= FormatLevel::Six)
+            && load(context.rows, &keys::shard_ban(node))?
+                .is_some_and(|ban: ShardBan| ban.until > context.time());
+        if !is_fit || is_banned {
             refuse!(Refusal::UnfitNode { node });
         }
     }

@@ -44,7 +44,7 @@ impl PutReport {
     pub const FIGURES_MAX: usize = 64;
 }
 
-/// Has a further group refuse new shards on a node that is about to be removed. `NodeInUse` if it has any there (scale 9).
+/// Has a group refuse new shards on a node that is about to leave. `NodeInUse` if it has any there (scale 9).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BanShards {
     /// The node.

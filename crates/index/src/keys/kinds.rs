@@ -131,7 +131,7 @@ row_kinds! {
     Moves = [b'g', 1], Cluster, Nothing, Leave;
     /// Owner: `BytesElsewhere` of an account with a quota.
     BytesElsewhere = [b'g', 5], Cluster, Nothing, Leave;
-    /// Node id: `ShardBan` on a node that is being removed. Not in group 0.
+    /// Node id: `ShardBan` on a node that is being removed or given up.
     ShardBan = [b'e', 6], Cluster, Nothing, Leave;
     /// Holder: `GarbageHold`.
     GarbageHold = [b'h'], Cluster, Nothing, Leave;

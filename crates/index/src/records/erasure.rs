@@ -15,7 +15,7 @@ pub struct ErasureRecord {
 }
 record! { "erasure settings", ErasureRecord { settings, ever_on } }
 
-/// Keeps new shards off a node while it is removed. A further group has no rows of nodes to decide that by (scale 9).
+/// Keeps new shards off a node while it is removed or given up (scale 9).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardBan {
     /// When it ends, by the group's logical time.

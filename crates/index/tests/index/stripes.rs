@@ -6,8 +6,9 @@ use crate::support::stripe_model::{History, KEYS};
 use crate::support::stripes::{cluster, moved, put_coded, register, shard, stage, stripe_of};
 use esker_index::backup::{Inventory, portable};
 use esker_index::command::{
-    AbortUpload, Command, CommandBody, Condemn, Discard, DiscardStaged, EncryptVersion, Guard, NewData,
-    NewStripes, PutReport, SetErasure, SetNodeState, SetStripes, StoredData, StripeChange,
+    AbortUpload, BanShards, Command, CommandBody, Condemn, Discard, DiscardStaged, EncryptVersion, Guard,
+    NewData, NewStripes, PutReport, RaiseLevel, SetErasure, SetNodeState, SetStripes, StoredData,
+    StripeChange,
 };
 use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Outcome, Refusal};
@@ -358,6 +359,19 @@ fn a_shard_is_counted_before_its_node_leaves_or_is_never_committed() {
     set_state(&mut group, 2, NodeState::Removed).expect("no stripe names it");
     assert_eq!(group.run(commit(1..2)), Err(Refusal::UnfitNode { node: NodeId(2) }));
     assert_all_is_freed(&mut group);
+}
+
+// scale 9
+#[test]
+fn group_0_heeds_a_ban_from_level_6_on() {
+    for (level, expected) in
+        [(FormatLevel::Five, None), (FormatLevel::Six, Some(Refusal::UnfitNode { node: NodeId(2) }))]
+    {
+        let mut group = cluster(4);
+        group.run(RaiseLevel { level }.into()).expect("the level rises");
+        group.run(BanShards { node: NodeId(2) }.into()).expect("it has no shards");
+        assert_eq!(group.run(staging(0..1)).err(), expected);
+    }
 }
 
 // erasure 38
