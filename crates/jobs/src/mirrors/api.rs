@@ -8,11 +8,10 @@ use esker_client::api::Call;
 use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, SourceBuckets};
 use esker_index::command::{MirrorChange, SealBucket, StartMirror};
 use esker_index::outcome::Refusal;
-use esker_index::query::{GetMirror, SourceHead};
+use esker_index::query::GetMirror;
 use esker_index::records::{Keeping, MirrorLink, MirrorSource, MirrorStage};
 use esker_objects::authorize::Sender;
 use esker_objects::metadata::ProposeError;
-use esker_objects::mirror::exchange::Question;
 use esker_objects::new_bucket::{Beginnings, Creation, NewBucket};
 use esker_objects::refusal::{refused, s3_error};
 use esker_objects::route::BucketRef;
@@ -142,7 +141,7 @@ impl Mirrors {
             return Err(exists());
         }
         let remote = self.remote(&source).await?;
-        let head: Box<SourceHead> = remote.ask(Question::Attach).await?;
+        let head = remote.attach().await?;
         let new = NewBucket {
             name,
             owner,
@@ -160,7 +159,9 @@ impl Mirrors {
                 match self.propose(route, start).await {
                     Ok(_) => Ok(route),
                     // The mirror may need its reader.
-                    Err(ProposeError::Unknown) => return Err(s3_error(ProposeError::Unknown)),
+                    Err(ProposeError::Unknown) => {
+                        return Err(remote.name_reader(s3_error(ProposeError::Unknown)));
+                    }
                     Err(error) => {
                         if self.propose(route, SealBucket { bucket: route.bucket }).await.is_ok() {
                             let _ = objects.free_bucket_name(name, route).await;
@@ -171,10 +172,10 @@ impl Mirrors {
             }
             Err(error) => Err(error),
         };
-        if started.is_err() {
-            remote.detach().await;
-        }
-        let route = started?;
+        let route = match started {
+            Ok(route) => route,
+            Err(error) => return Err(remote.abandon(error).await),
+        };
         self.hurry(route);
         Ok(describe(&self.status(route).await?, &head.settings, objects.now()))
     }

@@ -66,27 +66,27 @@ impl Mirrors {
         // This proves that the way back works, before any write is refused.
         let source = self.new_source(name, target, of);
         let (remote, named) = (self.remote(&source).await?, source_name(&source));
-        let head: Box<SourceHead> = remote.ask(Question::Attach).await?;
+        let head = remote.attach().await?;
         let keep_seconds = status.record.keeping.map_or(seconds(KEEP_DEFAULT), |keeping| keeping.seconds);
         let successor = head.own_reader.unwrap_or_default();
         if !is_meant(&successor) {
-            remote.detach().await;
-            return Err(conflict(format!(
+            let error = conflict(format!(
                 "{named} is not the mirror that is being promoted. Pass --source-target with a target that leads to that one."
-            )));
+            ));
+            return Err(remote.abandon(error).await);
         }
         let change =
             MirrorChange::Demote { source, successor, ancestors: head.state.ancestors, keep_seconds };
         if let Err(error) = self.propose(route, ChangeMirror { bucket: route.bucket, change }).await {
-            if error != ProposeError::Unknown {
-                remote.detach().await;
-            }
-            return Err(match error {
+            let error = match error {
+                // The bucket may need its reader.
+                ProposeError::Unknown => return Err(remote.name_reader(s3_error(ProposeError::Unknown))),
                 ProposeError::Refused(Refusal::NoSuchReader) => {
                     conflict(format!("{named} is not a mirror of {name}, or has expired."))
                 }
                 error => s3_error(error),
-            });
+            };
+            return Err(remote.abandon(error).await);
         }
         tracing::warn!(bucket = %name, source = named, "a bucket has stopped taking writes, and is now a mirror");
         self.hurry(route);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use esker_client::{Body, Client, Error, Policy, Request, api};
 use esker_env::Backoff;
-use esker_index::query::Wire;
+use esker_index::query::{SourceHead, Wire};
 use esker_index::records::MirrorSource;
 use esker_objects::bucket_access::source_name;
 use esker_objects::mirror::exchange::{self, Call, Question, Standing};
@@ -11,6 +11,8 @@ use esker_s3::printable::printable;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, Sequence};
 use http::StatusCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The retries hide an election or a stale connection. The body of an extent has only the idle deadline.
@@ -40,6 +42,39 @@ impl Remote {
         exchange::decode(reply.into_body())
     }
 
+    /// Adds the reader of a new mirror. If that fails although the source may have added it, removes it again.
+    pub(super) async fn attach(&self) -> Result<Box<SourceHead>, S3Error> {
+        let doubt = Arc::new(AtomicBool::new(false));
+        let request = self.request(Question::Attach).noting_doubt(doubt.clone());
+        let head = match self.client.send(request).await {
+            Ok(reply) => exchange::decode(reply.into_body()),
+            // The source may also shed the query that follows the addition.
+            Err(error) if doubt.load(Ordering::Relaxed) || error.is("SlowDown") => Err(self.explain(&error)),
+            Err(error) => return Err(self.explain(&error)),
+        };
+        match head {
+            Ok(head) => Ok(head),
+            Err(error) => Err(self.abandon(error).await),
+        }
+    }
+
+    /// Removes the reader of a mirror that this error has kept from starting. The next attempt will have another.
+    pub(super) async fn abandon(&self, error: S3Error) -> S3Error {
+        if self.detach().await { error } else { self.name_reader(error) }
+    }
+
+    /// Adds to an error that the reader may be left. No row names it, so only the operator can remove it before it expires.
+    pub(super) fn name_reader(&self, error: S3Error) -> S3Error {
+        let message = format!(
+            "{}. The reader {} may be left at {}, where it keeps removed versions. Remove it there with `esker reader remove`, \
+             unless `esker mirror status --json` shows it here.",
+            error.message.trim_end_matches('.'),
+            self.source.reader,
+            source_name(&self.source)
+        );
+        S3Error { message: message.into(), ..error }
+    }
+
     /// Asks a former source, which may well be down, so it does not wait long.
     pub(super) async fn standing(&self, promoted_at: Option<Sequence>) -> Result<Option<Standing>, S3Error> {
         let request = self.request(Question::Standing(promoted_at)).timeout(Duration::from_secs(5));
@@ -51,15 +86,17 @@ impl Remote {
         Ok(self.client.open(self.request(question)).await.map_err(|error| self.explain(&error))?.into_body())
     }
 
-    /// Removes the mirror's reader, if the source answers soon. One that stays expires.
-    pub(super) async fn detach(&self) {
+    /// Removes the mirror's reader, if the source answers soon, and returns whether it is gone. One that stays expires.
+    pub(super) async fn detach(&self) -> bool {
         let request = self.request(Question::Detach).timeout(Duration::from_secs(2));
         if let Err(error) = self.client.send(request).await
             && !error.is("NoSuchReader")
         {
             let source = source_name(&self.source);
             tracing::warn!(%error, source, reader = self.source.reader, "a mirror's reader is left at its source");
+            return false;
         }
+        true
     }
 
     fn request(&self, question: Question) -> Request {
@@ -106,4 +143,76 @@ fn explain(source: &str, error: &Error) -> S3Error {
         if error.is_transient() { ErrorCode::ServiceUnavailable } else { ErrorCode::InvalidRequest },
         message,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_client::{Transport, TransportError};
+    use futures::future::BoxFuture;
+    use http::Response;
+    use std::sync::Mutex;
+
+    type Reply = Result<(StatusCode, &'static str), TransportError>;
+
+    const OK: Reply = Ok((StatusCode::OK, "corrupt"));
+
+    /// Answers `Attach` with some replies in turn, and then with the last of them.
+    struct Source {
+        attach: Vec<Reply>,
+        detach: Reply,
+        asked: Arc<Mutex<Vec<Question>>>,
+    }
+
+    impl Transport for Source {
+        fn send(
+            &self,
+            request: http::Request<Body>,
+        ) -> BoxFuture<'static, Result<Response<Body>, TransportError>> {
+            let (attach, detach, asked) = (self.attach.clone(), self.detach.clone(), self.asked.clone());
+            let mut body = request.into_body();
+            Box::pin(async move {
+                let call = body.chunk().await.ok().flatten().expect("a call is in memory");
+                let Ok(Call::Of(_, _, question)) = exchange::decode::<Call>(call) else {
+                    panic!("a question")
+                };
+                let mut asked = asked.lock().expect("no panic");
+                let turn = asked.len().min(attach.len() - 1);
+                let reply = if question == Question::Detach { detach } else { attach[turn].clone() };
+                asked.push(question);
+                reply.map(|(status, text)| {
+                    let mut response = Response::new(Body::from(Bytes::from_static(text.as_bytes())));
+                    *response.status_mut() = status;
+                    response
+                })
+            })
+        }
+    }
+
+    /// Whether a failed `attach` tries to remove the reader, and whether its error names it.
+    async fn cleanup(attach: Vec<Reply>, detach: Reply) -> (bool, bool) {
+        let asked = Arc::new(Mutex::new(Vec::new()));
+        let client = Client::over(Arc::new(Source { attach, detach, asked: asked.clone() }));
+        let bucket = BucketName::parse("abc").expect("a name");
+        let source = MirrorSource { target: "1:main".to_owned(), bucket, reader: "mirror.abc.1".to_owned() };
+        let Err(error) = Remote::new(client, source).attach().await else { panic!("it has attached") };
+        let has_detached = asked.lock().expect("no panic").contains(&Question::Detach);
+        (has_detached, error.message.contains("mirror.abc.1"))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_that_a_failed_attach_may_have_added_is_removed_or_named() {
+        let lost: Reply = Err(TransportError::Interrupted("timed out".to_owned()));
+        let denied: Reply = Ok((StatusCode::FORBIDDEN, ""));
+        let busy: Reply = Ok((StatusCode::SERVICE_UNAVAILABLE, "<Error><Code>SlowDown</Code></Error>"));
+        let absent: Reply = Ok((StatusCode::NOT_FOUND, "<Error><Code>NoSuchReader</Code></Error>"));
+        for attach in [vec![OK], vec![lost.clone()], vec![busy], vec![lost.clone(), denied.clone()]] {
+            assert_eq!(cleanup(attach.clone(), OK).await, (true, false));
+            assert_eq!(cleanup(attach.clone(), absent.clone()).await, (true, false));
+            assert_eq!(cleanup(attach, lost.clone()).await, (true, true));
+        }
+        for refused in [denied, Err(TransportError::NoServer("refused".to_owned()))] {
+            assert_eq!(cleanup(vec![refused], lost.clone()).await, (false, false));
+        }
+    }
 }
