@@ -10,9 +10,10 @@ use super::job_client::JobClient;
 use crate::clients::{self, Session, key};
 use crate::world::gateway::{Gateway, PAUSE, await_level};
 use esker_client::api::mirrors::Mirror;
-use esker_index::command::{SealBucket, TargetChange};
+use esker_index::command::{ReaderChange, SealBucket, TargetChange};
 use esker_index::query::{GetMirror, VersionEntry};
 use esker_index::records::{ObjectRecord, VersionBody, VersionRecord};
+use esker_objects::feed::ReaderCaller;
 use esker_objects::targets::target_id;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, ObjectKey, Sequence};
@@ -59,15 +60,21 @@ async fn add_target(session: &Session) -> Result<(), S3Error> {
     Ok(())
 }
 
-/// Returns once the mirror is open.
+/// Returns once the mirror is open, and the readers that failed attempts have reported as left are removed.
 async fn add(host: &Gateway, mirror: &Session, of: &str) {
     let (api, objects) = (JobClient::new(host, mirror), &mirror.objects);
-    loop {
+    let (prefix, mut left) = (format!("mirror.{}.", mirror.bucket), Vec::<String>::new());
+    let own = loop {
         match api.mirror(Method::GET, "action=show").await {
-            Ok(Mirror { open: true, .. }) => return,
+            Ok(Mirror { open: true, reader, .. }) => break reader,
             Err(error) if error.code == ErrorCode::NoSuchBucket => {
                 let added =
                     api.mirror(Method::POST, &format!("action=add&target={TARGET}&of={of}&keep=0")).await;
+                if let Err(error) = &added {
+                    left.extend(
+                        error.message.split(' ').find(|word| word.starts_with(&prefix)).map(str::to_owned),
+                    );
+                }
                 host.note(format_args!("{} is added: {:?}", mirror.bucket, added.map(drop)));
             }
             // An attempt may have left an ordinary bucket. A mirror refuses this.
@@ -81,6 +88,18 @@ async fn add(host: &Gateway, mirror: &Session, of: &str) {
             Ok(_) => {}
         }
         sleep(2 * PAUSE).await;
+    };
+    for reader in left.iter().filter(|reader| own.as_ref() != Some(*reader)) {
+        let source = mirror.in_bucket(of);
+        host.retry(async || remove_reader(&source, reader).await).await;
+    }
+}
+
+async fn remove_reader(source: &Session, reader: &str) -> Result<(), S3Error> {
+    let caller = ReaderCaller { id: "root".to_owned(), may_change_others: true };
+    match source.objects.change_reader(&source.bucket, reader, &caller, ReaderChange::Remove).await {
+        Err(error) if error.code == ErrorCode::NoSuchReader => Ok(()),
+        removed => removed,
     }
 }
 
