@@ -74,7 +74,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     }
     if end.scale.features.feed {
         let followers = feed::followers(&end.scale.features, &reach.session, end.feeds);
-        try_join_all(followers.iter().map(feed_ends)).await?;
+        try_join_all(followers.iter().map(|follower| feed_ends(follower, end.time))).await?;
         end.deliveries.compare(&reach.session, end.feeds)?;
     }
     if end.scale.features.mirror {
@@ -169,8 +169,8 @@ async fn removals_are_remembered(session: &Session) -> Result<(), String> {
 }
 
 /// A feed gets rid of an idle reader, explains its bucket, and closes once it has no readers.
-async fn feed_ends(follower: &Follower<'_>) -> Result<(), String> {
-    eventually(FEED_LIMIT, PAUSE, async || follower.untrimmed().await.map_err(text)).await?;
+async fn feed_ends(follower: &Follower<'_>, time: &SimTime) -> Result<(), String> {
+    eventually(FEED_LIMIT, PAUSE, async || follower.untrimmed(time).await.map_err(text)).await?;
     eventually(FEED_LIMIT, PAUSE, async || follower.unread().await.map_err(text)).await?;
     eventually(FEED_LIMIT, PAUSE, async || follower.unclosed().await.map_err(text)).await
 }

@@ -11,6 +11,7 @@ use super::{CLIENT, emptying, expiry, undo};
 use crate::clients::content::INLINE_BYTES_MAX;
 use crate::clients::{BUCKET, Session};
 use crate::faults::DISK_FULL;
+use crate::world::clock::SimTime;
 use crate::world::gateway::{Gateway, PAUSE, await_level};
 use crate::world::plan::Features;
 use esker_index::command::ReaderChange;
@@ -144,12 +145,16 @@ impl Follower<'_> {
     ///
     /// # Errors
     /// A request failed.
-    pub async fn untrimmed(&self) -> Result<Option<String>, S3Error> {
+    pub async fn untrimmed(&self, time: &SimTime) -> Result<Option<String>, S3Error> {
         if self.bucket != BUCKET {
             return Ok(None);
         }
         let (session, (feed, _)) = (&self.session, self.turn(Duration::ZERO).await?);
         let idle = feed.readers.iter().find(|reader| reader.name == IDLE).expect("it was added");
+        // A bucket that was written during a jump dates its changes in the future, and lag counts from there (`docs/clocks.md`).
+        if idle.unread_since.is_some_and(|date| time.is_far_ahead(date)) {
+            return Ok(None);
+        }
         let position = idle.record.position;
         if position == feed.end {
             // It was added after the last write, and has nothing to miss yet.
