@@ -1,6 +1,7 @@
 //! When nothing fails any more, every blob that may be coded gets a complete stripe of the cluster's code, and drains end.
 
 use super::{PAUSE, REST_LIMIT, eventually, text};
+use crate::scenarios::erasure::next_run_at;
 use crate::watch::Watch;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
@@ -107,7 +108,8 @@ pub(super) async fn run_ends(
     blobs: &BTreeMap<BlobId, u64>,
     time: &SimTime,
 ) -> Result<(), String> {
-    let run_at = Some(reach.session.objects.now());
+    let last = reach.views.latest().ok_or("the topology is unknown")?.erasure().settings.run_at;
+    let run_at = Some(next_run_at(&reach.session, last));
     propose(reach, SetErasure { run_at, ..SetErasure::default() }.into()).await?;
     eventually(REST_LIMIT, 4 * PAUSE, async || {
         let code = reach.views.refresh().await.map_err(text)?.code().ok_or("no code fits the nodes")?;

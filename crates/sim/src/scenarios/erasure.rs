@@ -19,7 +19,7 @@ use esker_objects::data::Source;
 use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{
-    Code, ETagCondition, ErasureMode, FormatLevel, GroupId, ObjectKey, VersionId, WriteCondition,
+    Code, ETagCondition, ErasureMode, FormatLevel, GroupId, ObjectKey, Timestamp, VersionId, WriteCondition,
 };
 use std::time::Duration;
 use tokio::time::sleep;
@@ -67,11 +67,16 @@ async fn set(host: &Gateway, session: &Session, change: SetErasure) {
     host.note(format_args!("operator: {change:?}"));
 }
 
+/// Dates a run as `erasure run` does: after the last one, even if that began during a jump of the clocks.
+pub(crate) fn next_run_at(session: &Session, last: Timestamp) -> Timestamp {
+    session.objects.now().max(Timestamp(last.0 + 1))
+}
+
 /// Changes the settings until clients stop, and leaves coding on.
 async fn operate(host: &Gateway, session: &Session) {
     let (random, unchanged) = (&host.random, SetErasure::default);
     let mode = || Some(draw_mode(&host.plan.scale, random));
-    let mut is_off = false;
+    let (mut is_off, mut run_at) = (false, Timestamp(0));
     while wait(host, CHANGE_MILLIS_MAX).await {
         let change = match random.below(8) {
             _ if is_off => SetErasure { mode: mode(), ..unchanged() },
@@ -79,7 +84,10 @@ async fn operate(host: &Gateway, session: &Session) {
             1 | 2 => SetErasure { mode: mode(), ..unchanged() },
             3 => SetErasure { paused: Some(true), ..unchanged() },
             4 | 5 => SetErasure { paused: Some(false), ..unchanged() },
-            _ => SetErasure { run_at: Some(session.objects.now()), paused: Some(false), ..unchanged() },
+            _ => {
+                run_at = next_run_at(session, run_at);
+                SetErasure { run_at: Some(run_at), paused: Some(false), ..unchanged() }
+            }
         };
         is_off = change.mode == Some(ErasureMode::Off);
         set(host, session, change).await;
