@@ -84,6 +84,8 @@ impl LeaderJob for Stripes {
             }
             let situation = self.situation(self.views.placed().await?).await?;
             let (old, now) = (WalkReport::of(&situation.status), self.census.proposer.now());
+            // Setting the time back deletes the report, but a walk that was under way may have stored it again.
+            let old = if schedule::is_misdated(&old, now) { WalkReport::default() } else { old };
             telemetry::show_walk(&old);
             // Until every node was pinged, one that is up can't be told from one that is down.
             let is_informed =

@@ -7,6 +7,7 @@ use super::situation::Situation;
 use crate::settings::WalkTiming;
 use esker_cluster::stripe::WalkReport;
 use esker_env::Backoff;
+use esker_index::clock::is_far_ahead;
 use esker_types::Timestamp;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
@@ -14,6 +15,11 @@ use std::time::Duration;
 const RETRY_MIN: Duration = Duration::from_secs(2);
 /// In a report, the time of something that is not scheduled.
 pub(super) const NEVER: Timestamp = Timestamp(0);
+
+/// Whether a report is from before the time was set back. Its schedule would wait for the abandoned time.
+pub(super) fn is_misdated(report: &WalkReport, now: Timestamp) -> bool {
+    is_far_ahead(report.started_at.max(report.surveyed_at).max(report.finished_at), now)
+}
 
 /// Whether a walk should begin now.
 pub(super) fn is_due(report: &WalkReport, situation: &Situation, now: Timestamp) -> bool {

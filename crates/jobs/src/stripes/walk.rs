@@ -124,7 +124,8 @@ impl<'a> Walk<'a> {
         // The health that all pages so far were checked in, or 0 if it has changed.
         let mut steady_health = None;
         loop {
-            if !self.job.census.proposer.leads(GroupId::DIRECTORY) {
+            let proposer = &self.job.census.proposer;
+            if !proposer.leads(GroupId::DIRECTORY) || schedule::is_misdated(&self.report, proposer.now()) {
                 return Ok(None);
             }
             let situation = self.job.situation(self.job.views.refresh().await?).await?;

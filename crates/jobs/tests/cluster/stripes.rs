@@ -3,10 +3,10 @@
 use crate::support::{Options, World};
 use esker_cluster::ClusterView;
 use esker_cluster::stripe::{Dependents, WalkReport};
-use esker_index::command::{RecordLoss, SetErasure, SetNodeState};
+use esker_index::command::{PutReport, RecordLoss, SetErasure, SetNodeState};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetErasureStatus, ListUnreadable};
-use esker_index::records::{LossState, ShardRef};
+use esker_index::records::{LossState, ReportSource, ShardRef};
 use esker_jobs::WalkTiming;
 use esker_rpc::{StripeOutcome, StripePurpose, StripeTask};
 use esker_types::{BlobId, Code, GroupId, NodeId, NodeState, Timestamp};
@@ -219,6 +219,18 @@ async fn after_damage_the_walk_is_repeated_even_by_another_leader() {
     world.index.set_leader(Some(NodeId(2)));
     world.until("it is repaired", |world| is_complete(world, blob)).await;
     assert!(report(&world).started_at >= damaged_at.plus_millis(60_000));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_report_from_the_future_does_not_put_off_the_next_walk() {
+    let world = coded(nodes(3), "2+1", 2).await;
+    let ((blob, row), ahead) = (world.stripes().remove(0), world.now().plus_millis(365 * 86_400_000));
+    lose(&world, row.shards[0]);
+    let misdated = WalkReport { started_at: ahead, surveyed_at: ahead, finished_at: ahead, ..report(&world) };
+    let put = PutReport { source: ReportSource::Walk, figures: misdated.figures() };
+    world.index.apply(GroupId::DIRECTORY, put.into()).unwrap();
+    world.until("it is repaired", |world| is_complete(world, blob)).await;
+    assert!(report(&world).started_at < ahead);
 }
 
 #[tokio::test(start_paused = true)]
