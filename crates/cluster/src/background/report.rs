@@ -4,6 +4,7 @@
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::stripe::NodeReport;
+use esker_index::clock::is_far_ahead;
 use esker_index::command::PutReport;
 use esker_index::query::GetErasureStatus;
 use esker_index::records::ReportSource;
@@ -44,9 +45,14 @@ impl TaskContext {
         update: impl FnOnce(&mut NodeReport) + Send,
     ) -> Result<NodeReport, Interrupted> {
         let current = self.report.current.get_or_try_init(|| self.load_report()).await?;
+        let now = self.proposer.now();
         let mut report = current.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let before = *report;
         update(&mut report);
+        // After the time was set back, no walk would count as later than the request.
+        if is_far_ahead(report.walk_wanted_at, now) {
+            report.walk_wanted_at = now;
+        }
         if *report != before {
             self.report.changed.notify_one();
         }

@@ -1,9 +1,10 @@
 //! Background coding, and the deletion of replicas that follows it (erasure 10, 14, 19, 22).
 
 use crate::support::{Options, World};
-use esker_index::command::{NewStripes, SetErasure, StageStripes};
+use esker_cluster::stripe::NodeReport;
+use esker_index::command::{NewStripes, PutReport, SetErasure, StageStripes};
 use esker_index::query::{GetErasureStatus, ListUnreadable};
-use esker_index::records::{ShardRef, StripeRecord};
+use esker_index::records::{ReportSource, ShardRef, StripeRecord};
 use esker_rpc::Storage as _;
 use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, GroupId, NodeId, NodeState, Timestamp};
 use std::sync::atomic::Ordering;
@@ -304,6 +305,21 @@ async fn a_lost_disk_asks_for_a_walk_and_a_restart_does_not_take_that_back() {
     world.restart(NodeId(2));
     run(&world).await;
     assert_eq!(world.node_report(NodeId(2)).walk_wanted_at, wanted_at);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_for_a_walk_from_the_future_is_renewed_in_the_present() {
+    let ((mut world, _), node) = (replicated(nodes(3), 1).await, NodeId(2));
+    world.code_all("2+1").await;
+    world.kill(node).await;
+    let now = world.now();
+    let misdated =
+        NodeReport { walk_wanted_at: now.plus_millis(365 * 86_400_000), ..world.node_report(node) };
+    let put = PutReport { source: ReportSource::Node(node), figures: misdated.figures() };
+    world.index.apply(GroupId::DIRECTORY, put.into()).unwrap();
+    world.restart(node);
+    let is_renewed = |world: &World| (now..=world.now()).contains(&world.node_report(node).walk_wanted_at);
+    world.until("it is renewed", is_renewed).await;
 }
 
 #[tokio::test(start_paused = true)]
