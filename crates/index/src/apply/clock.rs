@@ -1,6 +1,6 @@
 //! Correcting a group's time, and protecting its data until then.
 
-use super::{Applied, Context, apply_until, done, holds};
+use super::{Applied, Context, apply_until, done, holds, stripes};
 use crate::command::{AdjustTime, Command};
 use crate::keys;
 use crate::outcome::Refusal;
@@ -18,6 +18,7 @@ pub(crate) fn adjust(context: &mut Context<'_>, adjustment: AdjustTime) -> Appli
         context.group.completed_from = context.group.completed_from.min(now);
         context.rows.delete(keys::report(ReportSource::Walk));
         holds::shorten(context)?;
+        stripes::shorten_bans(context)?;
     }
     done()
 }

@@ -5,7 +5,7 @@ use crate::support::requests::{BUCKET, copy, open_bucket, put, version};
 use crate::support::rows::Group;
 use crate::support::stripes::{cluster, put_coded, stripe_of};
 use esker_index::command::{
-    AssignBucket, BanShards, BatchChange, ChangeBatchJob, ChangeGroup, CommandBody, CreateBucket,
+    AdjustTime, AssignBucket, BanShards, BatchChange, ChangeBatchJob, ChangeGroup, CommandBody, CreateBucket,
     GroupChange, GroupChoice, Guard, HoldGarbage, NewData, NewStripes, OpenBucket, PutObject, QuotaShare,
     RaiseLevel, SetGroupCount, SetNodeState, ShareQuotas, StoredData,
 };
@@ -212,6 +212,17 @@ fn a_ban_and_new_shards_on_its_node_exclude_each_other() {
     group.now = group.now.plus_millis(BanShards::LIFETIME_MILLIS);
     group.run(coded(2)).expect("the ban has ended");
     assert_eq!(group.run(BanShards { node }.into()), Err(Refusal::NodeInUse));
+
+    let mut group = further();
+    group.run(RaiseLevel { level: FormatLevel::Six }.into()).expect("the level rises");
+    let real = group.now;
+    group.now = real.plus_millis(365 * 86_400_000);
+    group.run(BanShards { node }.into()).expect("it has no shards");
+    group.run(AdjustTime::Confirm(real).into()).expect("the time is set back");
+    group.now = real;
+    assert_eq!(group.run(coded(1)), Err(Refusal::UnfitNode { node }));
+    group.now = real.plus_millis(BanShards::LIFETIME_MILLIS);
+    group.run(coded(2)).expect("a ban from the future lasts no longer");
 }
 
 // scale 24
