@@ -15,8 +15,8 @@ use crate::support::snapshots::{change, release_all, take};
 use bytes::Bytes;
 use esker_index::backup::{Inventory, portable};
 use esker_index::command::{
-    CommandBody, EncryptVersion, MirrorChange, MirrorStep, NewData, PutBucketQuota, ReaderChange, SealBucket,
-    SnapshotChange, StoredData, TrimFeed,
+    AdjustTime, CommandBody, EncryptVersion, MirrorChange, MirrorStep, NewData, PutBucketQuota, ReaderChange,
+    SealBucket, SnapshotChange, StoredData, TrimFeed,
 };
 use esker_index::keys;
 use esker_index::outcome::Refusal;
@@ -223,6 +223,23 @@ fn a_time_is_answered_only_once_the_source_has_passed_it() {
     pair.report();
     pair.catch_up();
     assert_eq!(pair.mirror.answer(&moment), Some(MomentAnswer::Exact(status(&pair.source).sequence)));
+}
+
+#[test]
+fn a_mirror_follows_again_after_a_jump_of_both_clocks_is_corrected() {
+    let mut pair = Pair::following(versioned(&["a"]), 0);
+    let real = pair.mirror.now;
+    pair.wait(3 * DAY_MILLIS);
+    pair.report();
+    pair.catch_up();
+    assert!(link(&pair.mirror).horizon > real.plus_millis(DAY_MILLIS));
+    for group in [&mut pair.source, &mut pair.mirror] {
+        group.run(AdjustTime::Confirm(real).into()).expect("the time is set back");
+        group.now = real.plus_millis(600_000);
+    }
+    pair.write([stored("b", 2)]);
+    pair.catch_up();
+    assert_equal(&pair);
 }
 
 // changes 17
