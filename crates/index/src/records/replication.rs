@@ -1,5 +1,6 @@
 //! What a delivery that replicates objects knows beyond its position (changes 29 to 31).
 
+use crate::clock::is_far_ahead;
 use crate::codec::wire;
 use esker_types::{Sequence, Timestamp};
 
@@ -67,7 +68,9 @@ impl ReplicationProgress {
 
     /// The scan to run now covers the objects after this sequence. A request may land up to `late_millis` after it was sent.
     pub fn scan_after(&self, now: Timestamp, late_millis: u64) -> Option<Sequence> {
-        let doubt = self.doubts.first().filter(|doubt| doubt.at.plus_millis(late_millis) <= now);
+        // A doubt from before the time was set back would otherwise hold up all later ones, too.
+        let is_due = |at: Timestamp| at.plus_millis(late_millis) <= now || is_far_ahead(at, now);
+        let doubt = self.doubts.first().filter(|doubt| is_due(doubt.at));
         self.is_scan_owed.then_some(Sequence(0)).or(doubt.map(|doubt| doubt.after))
     }
 

@@ -131,6 +131,9 @@ fn a_takeover_or_an_unknown_outcome_leaves_a_doubt_and_a_release_does_not() {
     let at = progress(&group).doubts[0].at;
     let due = [999, 1_000].map(|millis| progress(&group).scan_after(at.plus_millis(millis), 1_000));
     assert_eq!(due, [None, Some(first.sequence)]);
+    let mut misdated = progress(&group);
+    misdated.doubts[0].at = at.plus_millis(86_400_000);
+    assert_eq!(misdated.scan_after(at, 1_000), Some(first.sequence), "the time was set back");
     advance(&mut group, second, false, CopyReport { uncovered: Some(first.sequence), ..scanned() }).unwrap();
     assert_eq!(afters(&group), [Sequence(first.sequence.0 - 1)]);
     advance(&mut group, second, true, scanned()).unwrap();
