@@ -4,6 +4,7 @@
 //! A stripe reaches the log in one command, under one deadline. If that command does not succeed, the upload fails.
 
 use super::{LIFETIME_MILLIS, MetadataClient, ProposeError};
+use esker_index::clock::is_far_ahead;
 use esker_index::command::{CommandBody, NewStripes, StageStripes};
 use esker_index::outcome::Refusal;
 use esker_index::query::GetErasure;
@@ -228,8 +229,7 @@ impl UploadStripes {
     /// Fixes the deadline of a command with the `count` oldest stripes, and only then reads back those that are too old for
     /// it (erasure 39). None if the command has no stripe, so that any deadline will do.
     async fn deadline(&self, count: usize) -> Result<Option<Timestamp>, ProposeError> {
-        let is_old =
-            |next: &Unstaged, deadline| next.stripe.sent.plus_millis(UNCHECKED_MILLIS_MAX) < deadline;
+        let is_old = |next: &Unstaged, deadline| needs_check(next.stripe.sent, deadline);
         let (deadline, old) = {
             let state = self.state.borrow();
             let stripes = &state.unstaged[..count.min(state.unstaged.len())];
@@ -272,5 +272,22 @@ impl Drop for UploadStripes {
         for shards in shards.chunks(CommandBody::DATA_IDS_MAX) {
             self.metadata.discard(self.data.group(), shards.to_vec());
         }
+    }
+}
+
+/// Whether a shard must be read back. The age of one that was sent before the time was set back is unknown.
+fn needs_check(sent: Timestamp, deadline: Timestamp) -> bool {
+    sent.plus_millis(UNCHECKED_MILLIS_MAX) < deadline || is_far_ahead(sent, deadline)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shard_is_read_back_if_it_is_old_or_dated_in_the_future() {
+        let deadline = Timestamp::from_millis(100_000);
+        let sent = [39_999, 40_000, 86_400_000].map(Timestamp::from_millis);
+        assert_eq!(sent.map(|sent| needs_check(sent, deadline)), [true, false, true]);
     }
 }
