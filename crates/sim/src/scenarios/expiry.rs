@@ -31,6 +31,8 @@ const RETENTION_MILLIS: std::ops::Range<u64> = 2_000..6_000;
 const PAUSE_MILLIS: std::ops::Range<u64> = 200..800;
 /// Once nothing fails, a deletion is decided within this time.
 const REFUSAL_LIMIT: Duration = Duration::from_secs(20);
+/// The final check waits for dates that are up to so far ahead.
+const LEAD_AWAITED_MILLIS: u64 = 30_000;
 
 pub(super) async fn run(host: &Gateway, session: &Session) {
     if !host.plan.scale.features.lifecycle {
@@ -98,7 +100,7 @@ pub async fn unexpired(session: &Session, time: &SimTime) -> Result<Option<Strin
         !(version.latest
             || is_held(version)
             || is_retained(session, version, time)
-            || time.is_far_ahead(newer.record.last_modified))
+            || newer.record.last_modified > time.now().plus_millis(LEAD_AWAITED_MILLIS))
     });
     Ok(left.map(|(_, version)| format!("{version:?} has not expired")))
 }
