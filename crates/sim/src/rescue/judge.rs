@@ -3,8 +3,8 @@
 use super::contents::Contents;
 use crate::liveness::{self, text};
 use crate::oracle::Oracle;
-use crate::scenarios::expiry;
 use crate::scenarios::job_client::JobClient;
+use crate::scenarios::{encryption, expiry};
 use crate::world::gateway::{Gateway, job_components, reach};
 use esker_client::Client;
 use esker_client::api::import::ImportRequest;
@@ -29,6 +29,7 @@ pub async fn run(host: Arc<Gateway>) -> Result<(), String> {
     let components =
         UserJobComponents { sources: outside.clone(), sinks: outside, ..job_components(&host, session) };
     Jobs::new(&CancellationToken::new()).start_for_users(components);
+    encryption::register(&host, session).await;
     liveness::writes_succeed(session, &host.oracle).await?;
     sleep(UNATTENDED).await;
     if let Some(version) = restored.missing_in(&Contents::of(&host.plan)?) {

@@ -33,8 +33,10 @@ pub fn key_ring() -> Arc<KeyRing> {
 pub async fn register(gateway: &Gateway, session: &Session) {
     let Some(ring) = &session.objects.settings.key_ring else { return };
     await_level(session, FormatLevel::Four).await;
+    // A restored store has no other gateway.
+    let first = if gateway.plan.scale.is_restored { gateway.plan.scale.gateways } else { 0 };
     change_mark(gateway, session, |mark| {
-        mark.set_gateways((0..=gateway.plan.scale.gateways).map(|number| number.to_string()));
+        mark.set_gateways((first..=gateway.plan.scale.gateways).map(|number| number.to_string()));
         let keys: Vec<(&str, &str)> = ring.fingerprints().collect();
         mark.register(&gateway.number.to_string(), &keys).expect("all have the same ring");
     })
