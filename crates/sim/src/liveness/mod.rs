@@ -137,7 +137,8 @@ pub(crate) async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result
     let key = ObjectKey::parse(KEY).expect("a good key");
     loop {
         let value = oracle.new_value();
-        if let Ok(Ok(_)) = timeout(WRITE_LIMIT, session.put(&key, value, &session.options(AUDITOR))).await {
+        let written = timeout(WRITE_LIMIT, session.put(&key, value, &session.options(AUDITOR))).await;
+        if let Ok(Ok(_)) = written {
             let read = timeout(WRITE_LIMIT, session.get(&key, None, Portion::Whole)).await;
             return match read {
                 Ok(Ok(ReadOutcome::Found(found, _))) if found == value => Ok(()),
@@ -145,7 +146,7 @@ pub(crate) async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result
             };
         }
         if begin.elapsed() >= WRITE_LIMIT {
-            return Err(format!("no write succeeded within {} s", WRITE_LIMIT.as_secs()));
+            return Err(format!("no write succeeded within {} s: {written:?}", WRITE_LIMIT.as_secs()));
         }
         sleep(PAUSE).await;
     }
