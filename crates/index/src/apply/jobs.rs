@@ -123,8 +123,10 @@ fn save(context: &mut Context<'_>, mut job: JobRecord) -> Result<(), RowsError> 
     job.secret = None;
     let mut ended = all(context.rows, RowKind::EndedJob)?;
     ended.sort_by_key(|old| std::cmp::Reverse(old.updated));
+    // Not `Context::expiry_time`: a dry run would then keep this job from ending while the group's time is ahead.
+    let now = context.group.clock().expiry_time();
     for (newer, old) in (1..).zip(ended) {
-        if newer >= JobRecord::ENDED_MAX || old.has_expired(job.updated) {
+        if newer >= JobRecord::ENDED_MAX || old.has_expired(now) {
             context.rows.delete(keys::ended_job(old.id));
         }
     }

@@ -106,7 +106,8 @@ impl JobRecord {
     const ITEMS_MAX: usize = 20;
     const ITEMS_PER_REASON: usize = 5;
 
-    /// Whether it ended so long ago that it is no longer shown. The next job that ends deletes it.
+    /// Whether it ended so long ago that it is no longer shown. Once that holds by the expiry time, the next job that ends
+    /// deletes it.
     pub fn has_expired(&self, now: Timestamp) -> bool {
         self.state.has_ended() && self.updated.plus_millis(Self::KEPT_MILLIS) < now
     }

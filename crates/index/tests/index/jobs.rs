@@ -5,8 +5,8 @@ use crate::support::requests::{BUCKET, group_at, put, target, version};
 use crate::support::rows::Group;
 use esker_index::backup::portable;
 use esker_index::command::{
-    ChangeJob, CommandBody, Expected, Guard, JobStep, KeyRemovals, NewData, PurgeBucket, RemoveVersions,
-    SealBucket, StartJob, StepEnd, VersionRemoval,
+    AdjustTime, ChangeJob, CommandBody, Expected, Guard, JobStep, KeyRemovals, NewData, PurgeBucket,
+    RemoveVersions, SealBucket, StartJob, StepEnd, VersionRemoval,
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, Outcome, OutcomeRecord, Refusal, Step};
@@ -135,6 +135,23 @@ fn unfinished_jobs_are_limited_and_ended_ones_expire() {
     start(&mut group, 999, "o").expect("there is room");
     set(&mut group, JobId(999), JobState::Cancelled).expect("it was running");
     assert_eq!(count(&group), 1);
+}
+
+#[test]
+fn an_ended_job_outlasts_a_jump_of_the_clock_until_it_is_confirmed() {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Enabled);
+    group.run(AdjustTime::Tick.into()).expect("jumps are detected from now on");
+    let end = |group: &mut Group, id| {
+        start(group, id, "o").expect("there is room");
+        set(group, JobId(id), JobState::Cancelled).expect("it was running");
+        group.answer(&ListJobs { with_ended: true }).iter().map(|job| job.id.0).collect::<Vec<_>>()
+    };
+    assert_eq!(end(&mut group, 1), [1]);
+    group.now = group.now.plus_millis(31 * 86_400_000);
+    assert_eq!(end(&mut group, 2), [1, 2]);
+    let confirm = AdjustTime::Confirm(group.now);
+    group.run(confirm.into()).expect("it is applied");
+    assert_eq!(end(&mut group, 3), [2, 3]);
 }
 
 #[test]
