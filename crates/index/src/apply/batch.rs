@@ -113,7 +113,7 @@ fn forget_windows(context: &mut Context<'_>, new: &[u8]) -> Result<(), RowsError
 pub(crate) fn change(context: &mut Context<'_>, command: &ChangeBatchJob) -> Applied {
     let (id, row) = (command.id, keys::batch_job(command.id));
     let Some(before) = load::<BatchJob>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
-    let mut job = or_refuse!(changed(before.clone(), &command.change, context.time()));
+    let mut job = or_refuse!(changed(before.clone(), &command.change, context));
     match &command.change {
         BatchChange::Tags(tags) => {
             let row = keys::batch_definition(id);
@@ -147,8 +147,9 @@ pub(crate) fn change(context: &mut Context<'_>, command: &ChangeBatchJob) -> App
 }
 
 /// The job after a change: the table of its transitions.
-fn changed(mut job: BatchJob, change: &BatchChange, now: Timestamp) -> Result<BatchJob, Refusal> {
+fn changed(mut job: BatchJob, change: &BatchChange, context: &Context<'_>) -> Result<BatchJob, Refusal> {
     use Status::*;
+    let (now, is_due) = (context.time(), job.due() <= context.expiry_time());
     match (change, job.status) {
         (BatchChange::Lease(holder), status) if job.is_free_for(*holder, now) => {
             (job.holder, job.leased_until) = (*holder, now.plus_millis(BatchJob::LEASE_MILLIS));
@@ -191,11 +192,11 @@ fn changed(mut job: BatchJob, change: &BatchChange, now: Timestamp) -> Result<Ba
                 _ => Failed,
             };
         }
-        (BatchChange::Expire, Suspended) if job.due() <= now => {
+        (BatchChange::Expire, Suspended) if is_due => {
             job.failures.push(failure("NotConfirmed", "The job was not confirmed within 30 days."));
             job.status = Failed;
         }
-        (BatchChange::Expire, Complete | Cancelled | Failed) if job.due() <= now => {}
+        (BatchChange::Expire, Complete | Cancelled | Failed) if is_due => {}
         _ => return Err(Refusal::WrongBatchStatus),
     }
     Ok(job)

@@ -4,7 +4,7 @@ use crate::support::golden::{self, pinned, record_at};
 use crate::support::requests::{BUCKET, copy, group_at, put};
 use crate::support::rows::Group;
 use esker_index::command::BatchChange::{self, *};
-use esker_index::command::{ChangeBatchJob, CommandBody, CreateBatchJob, Guard, NewData};
+use esker_index::command::{AdjustTime, ChangeBatchJob, CommandBody, CreateBatchJob, Guard, NewData};
 use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
 use esker_index::query::{GetBatchJob, GetBucket, ListBatchFailures, ListBatchJobs, ListDueBatchJobs, Query};
 use esker_index::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
@@ -131,6 +131,24 @@ fn a_job_that_nobody_confirms_fails_after_30_days() {
     assert_eq!(due(&group), [ID]);
     change(&mut group, Expire).expect("it is due");
     assert_eq!(job(&group).status, BatchStatus::Failed);
+}
+
+#[test]
+fn a_jump_of_the_clock_neither_fails_nor_removes_a_job_until_it_is_confirmed() {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Enabled);
+    group.run(AdjustTime::Tick.into()).expect("jumps are detected from now on");
+    group.run(create().into()).expect("it is created");
+    change(&mut group, Lease(1)).expect("it is free");
+    change(&mut group, Prepared { total: 1, needs_confirmation: true }).expect("it was preparing");
+    for status in [BatchStatus::Suspended, BatchStatus::Failed] {
+        group.now = group.now.plus_millis(91 * DAY_MILLIS);
+        assert_eq!(change(&mut group, Expire), Err(Refusal::WrongBatchStatus));
+        assert_eq!(job(&group).status, status);
+        let confirm = AdjustTime::Confirm(group.now);
+        group.run(confirm.into()).expect("it is applied");
+        change(&mut group, Expire).expect("it is due");
+    }
+    assert!(group.answer(&GetBatchJob { id: ID }).is_none());
 }
 
 // jobs-events 18, 25

@@ -11,7 +11,7 @@ use esker_objects::authorize::Creator;
 use esker_objects::refusal::s3_error;
 use esker_s3::batch::{JobId, JobSpec};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{FormatLevel, GroupId};
+use esker_types::{FormatLevel, GroupId, Timestamp};
 use futures::future::BoxFuture;
 use std::time::Duration;
 
@@ -40,7 +40,13 @@ impl SharedKind for Batch {
                 return Vec::new();
             }
             let due = self.objects.metadata.ask(group, ListDueBatchJobs { now, limit: QUEUE_PAGE }).await;
-            let free = due.unwrap_or_default().into_iter().filter(|job| job.is_free_for(self.holder, now));
+            let mut due = due.unwrap_or_default();
+            // After an unconfirmed jump of the clock, each poll would lease jobs that the index refuses to expire.
+            if due.iter().any(|job| job.due() > Timestamp(0)) {
+                let expiry_time = self.objects.metadata.expiry_time(group).await.unwrap_or_default();
+                due.retain(|job| job.due() <= expiry_time);
+            }
+            let free = due.into_iter().filter(|job| job.is_free_for(self.holder, now));
             let name = |id: BatchId| format!("{KIND}:{}", JobId(id.number));
             free.map(|job| Found {
                 id: job.id,

@@ -19,9 +19,10 @@ pub(crate) use stripes::UploadStripes;
 use crate::breaker::Breakers;
 use crate::observer::{self, Stage};
 use esker_env::{Backoff, Clock, Random};
+use esker_index::clock::GroupClock;
 use esker_index::command::{CommandBody, Discard};
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Query, TypedQuery};
+use esker_index::query::{Answer, GetGroupClock, Query, TypedQuery};
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{DataId, FormatLevel, GroupId, Timestamp};
@@ -89,6 +90,14 @@ impl MetadataClient {
     /// Answers a query linearizably.
     pub async fn ask<Q: TypedQuery>(&self, group: GroupId, query: Q) -> Result<Q::Answer, S3Error> {
         Q::take_answer(self.query(group, query.into()).await?).ok_or_else(|| unanswered(group))
+    }
+
+    /// The time by which a group's data expires. It leaves out unconfirmed jumps of the clock.
+    pub async fn expiry_time(&self, group: GroupId) -> Result<Timestamp, S3Error> {
+        let (now, reading) = (self.clock.now(), self.clock.local_now());
+        let detects_jumps = self.level(group) >= FormatLevel::Six;
+        let clock = if detects_jumps { self.ask(group, GetGroupClock).await? } else { GroupClock::default() };
+        Ok(clock.expiry_time_at(now, reading))
     }
 
     /// Not generic, so that the retries are not compiled again for each kind of query.
