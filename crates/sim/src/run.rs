@@ -137,7 +137,8 @@ impl Run {
         if random.chance(2, 3) && trouble.can_spare_a_disk(&self.cluster) {
             self.replace_node(random)?;
         }
-        self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)?;
+        self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)
+            .map_err(|error| format!("{error}; left are {}", self.cluster.unfinished()))?;
         self.until(LOST_LIMIT, "every machine has a node that takes part", Cluster::is_complete)?;
         self.audit()?;
         self.check_final_rows()?;

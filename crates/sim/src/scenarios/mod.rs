@@ -23,7 +23,7 @@ use crate::tenants::admin;
 use crate::world::gateway::{Gateway, Phase, Reach};
 use esker_env::Random as _;
 use futures::FutureExt as _;
-use futures::future::join_all;
+use futures::future::{LocalBoxFuture, join_all};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -34,25 +34,35 @@ const CLIENT: u32 = u32::MAX - 1;
 pub async fn run(host: &Gateway, Reach { session, s3, .. }: &Reach) {
     let features = &host.plan.scale.features;
     if let Some(grouping) = features.grouping.filter(|_| host.plan.scale.begins_with_groups()) {
-        groups::found(host, session, grouping).await;
+        named(host, "founding", groups::found(host, session, grouping)).await;
     }
     let scenarios = [
-        Some(emptying::run(host, session).boxed_local()),
-        Some(encryption::run(host, session).boxed_local()),
-        Some(erasure::run(host, session, s3).boxed_local()),
-        Some(expiry::run(host, session).boxed_local()),
-        Some(undo::run(host, session).boxed_local()),
-        features.import.then(|| import::run(host, session).boxed_local()),
-        features.delivery.then(|| delivery::run(host, session).boxed_local()),
-        features.snapshots.then(|| snapshots::run(host, session).boxed_local()),
-        features.mirror.then(|| mirror::run(host, session).boxed_local()),
-        features.grouping.map(|grouping| groups::run(host, session, grouping).boxed_local()),
-        (features.namesakes || features.revocations).then(|| admin::run(s3, session).boxed_local()),
-        (features.rescue == Some(Rescue::Backup)).then(|| backup::run(s3, session).boxed_local()),
-        features.limited_jobs.then(|| limited_jobs::run(s3, session).boxed_local()),
+        Some(named(host, "emptying", emptying::run(host, session))),
+        Some(named(host, "encryption", encryption::run(host, session))),
+        Some(named(host, "erasure", erasure::run(host, session, s3))),
+        Some(named(host, "expiry", expiry::run(host, session))),
+        Some(named(host, "undo", undo::run(host, session))),
+        features.import.then(|| named(host, "import", import::run(host, session))),
+        features.delivery.then(|| named(host, "delivery", delivery::run(host, session))),
+        features.snapshots.then(|| named(host, "snapshots", snapshots::run(host, session))),
+        features.mirror.then(|| named(host, "mirror", mirror::run(host, session))),
+        features.grouping.map(|grouping| named(host, "groups", groups::run(host, session, grouping))),
+        (features.namesakes || features.revocations).then(|| named(host, "admin", admin::run(s3, session))),
+        (features.rescue == Some(Rescue::Backup)).then(|| named(host, "backup", backup::run(s3, session))),
+        features.limited_jobs.then(|| named(host, "limited_jobs", limited_jobs::run(s3, session))),
     ];
     join_all(scenarios.into_iter().flatten()).await;
     host.enter(Phase::Done);
+}
+
+/// Lists a scenario while it runs, so that a failure can name the one that hangs.
+fn named<'a>(
+    host: &'a Gateway,
+    name: &'static str,
+    scenario: impl Future<Output = ()> + 'a,
+) -> LocalBoxFuture<'a, ()> {
+    host.scenarios().insert(name);
+    scenario.map(move |()| _ = host.scenarios().remove(name)).boxed_local()
 }
 
 /// Waits for a random time. False if clients are told to stop.

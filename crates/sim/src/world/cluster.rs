@@ -127,6 +127,7 @@ impl Cluster {
                 random: random.fork(),
                 go_on: goes_on.clone(),
                 phase: Mutex::new(Phase::Starting),
+                scenarios: Mutex::default(),
                 kill_at: Mutex::new(None),
             })
         };
@@ -375,6 +376,13 @@ impl Cluster {
     /// Whether all clients and scenarios have ended.
     pub fn is_done(&self) -> bool {
         self.gateways.iter().chain([&self.steady]).all(|gateway| gateway.phase() == Phase::Done)
+    }
+
+    /// Names the gateways whose clients have not ended, and the scenarios that have not.
+    pub fn unfinished(&self) -> String {
+        let busy = self.gateways.iter().filter(|gateway| gateway.phase() != Phase::Done);
+        let gateways: Vec<_> = busy.map(|gateway| gateway.number).collect();
+        format!("the gateways {gateways:?} and the scenarios {:?}", self.steady.scenarios())
     }
 
     /// Notes an event.

@@ -28,7 +28,8 @@ use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::{BlobStore, Metadata, Proposer};
 use esker_types::{BucketName, FormatLevel, NodeId};
 use futures::future::join_all;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -62,6 +63,8 @@ pub struct Gateway {
     pub go_on: watch::Receiver<bool>,
     /// How far it has come.
     pub phase: Mutex<Phase>,
+    /// The names of its scenarios that have begun and not ended.
+    pub scenarios: Mutex<BTreeSet<&'static str>>,
     /// When an [`Ambush`] wants it killed, and as which event that counts.
     pub kill_at: Mutex<Option<(Duration, &'static str)>>,
 }
@@ -86,6 +89,11 @@ impl Gateway {
     /// It has come further.
     pub fn enter(&self, phase: Phase) {
         *self.phase.lock().unwrap_or_else(PoisonError::into_inner) = phase;
+    }
+
+    /// The names of its scenarios that have begun and not ended.
+    pub fn scenarios(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
+        self.scenarios.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Notes an event.
