@@ -86,12 +86,14 @@ impl GroupClock {
         clock.expiry_time().min(reading)
     }
 
-    /// The time with which this group can confirm another's: none if it includes a jump, or jumps are not being detected.
+    /// The time with which this group can confirm another's: none if jumps are not being detected. One that includes a jump
+    /// serves only to set the other's expiry time back.
     pub fn witness_for(self, other: GroupClock) -> Option<Timestamp> {
         // The other group may have logged a small jump a moment before this one does.
         let has_yet_to_see =
             |jump: Leap| agree(self.time, jump.to) && self.time.plus_millis(GAIN_MILLIS_MAX) < jump.to;
-        (self.history?.jump.is_none() && !other.jump().is_some_and(has_yet_to_see)).then_some(self.time)
+        let is_certain = self.history?.jump.is_none() && !other.jump().is_some_and(has_yet_to_see);
+        (is_certain || is_far_ahead(other.expiry_time(), self.time)).then_some(self.time)
     }
 
     /// What is wrong with the group's time while the machines' clocks show `reading`.
@@ -149,7 +151,12 @@ impl GroupClock {
                 let rest = Leap { from: self.expiry_time(), to: reading.plus_millis(margin) };
                 // A jump that is shorter than a gap was measured, so what is left of it can't be downtime.
                 let was_measured = self.time <= rest.from.plus_millis(GAP_MILLIS_MAX);
-                let plausible = if was_measured { AGREEMENT_MILLIS } else { GAP_MILLIS_MAX };
+                let plausible = match group {
+                    GroupId::DIRECTORY if was_measured => AGREEMENT_MILLIS,
+                    GroupId::DIRECTORY => GAP_MILLIS_MAX,
+                    // Group 0 may doubt the rest, and confirms it otherwise.
+                    _ => GAIN_MILLIS_MAX,
+                };
                 (rest.to, (rest.to > rest.from.plus_millis(plausible)).then_some(rest))
             }
             AdjustTime::Doubt(limit) if limit < self.expiry_time() => {

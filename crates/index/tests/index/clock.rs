@@ -8,14 +8,14 @@ use crate::support::snapshots::{change, drop_named, listed, named, schedule, tak
 use esker_index::clock::{ClockDoubt, GroupClock};
 use esker_index::command::{
     AdjustTime, Attachments, Command, CommandBody, Discard, Governance, HoldGarbage, NewData, PutBucketLock,
-    PutObject, PutRetention, QueueChange, Reclaim, SnapshotChange,
+    PutObject, PutRetention, QueueChange, RaiseLevel, Reclaim, SnapshotChange,
 };
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{Answer, GetGroupClock, ListFutureBuckets, ListGarbage};
 use esker_index::records::GroupRecord;
 use esker_index::{DryRun, dry_run};
 use esker_types::{
-    BucketLock, BucketName, DefaultRetention, FormatLevel, RequestId, Retention, RetentionMode,
+    BucketLock, BucketName, DefaultRetention, FormatLevel, GroupId, RequestId, Retention, RetentionMode,
     RetentionPeriod, Timestamp, VersionId, VersionLock, VersioningState,
 };
 use expect_test::expect_file;
@@ -257,6 +257,26 @@ fn a_measured_jump_is_confirmed_neither_by_a_group_that_missed_it_nor_by_a_parti
     step(&mut group, 10 * HOUR);
     read_clock(&mut group, before.time.plus_millis(5 * HOUR), None);
     assert_eq!(clock(&group).expiry_time(), before.time);
+}
+
+#[test]
+fn further_groups_return_to_a_time_that_group_0_doubts() {
+    let mut directory = ticking();
+    let real = directory.now;
+    step(&mut directory, HOUR);
+    let expiry_time_after_return = |founded_at| {
+        let mut further = Group::new(GroupId(1));
+        further.now = founded_at;
+        run(&mut further, RaiseLevel { level: FormatLevel::Six });
+        skip(&mut further, 0);
+        skip(&mut further, YEAR);
+        let witness = clock(&directory).witness_for(clock(&further));
+        read_clock(&mut further, directory.now, witness);
+        assert_eq!(clock(&further).time, directory.now);
+        clock(&further).expiry_time()
+    };
+    assert_eq!(expiry_time_after_return(real), real);
+    assert_eq!(expiry_time_after_return(real.plus_millis(YEAR)), directory.now);
 }
 
 proptest! {
