@@ -20,6 +20,8 @@ const AHEAD_MILLIS_MAX: u64 = 2 * HOUR_MILLIS;
 const GAP_MILLIS_MAX: u64 = 20 * HOUR_MILLIS;
 /// How much the clock may gain on the monotonic clock, in any number of steps, before that is a jump.
 const GAIN_MILLIS_MAX: u64 = 5 * 60_000;
+/// How far a further group may be ahead of group 0. Every command for it has that much less time.
+const LEAD_MILLIS_MAX: u64 = 5_000;
 
 /// Whether `time` can only have come from a clock that disagrees with `now`.
 pub fn is_far_ahead(time: Timestamp, now: Timestamp) -> bool {
@@ -136,6 +138,15 @@ impl GroupClock {
             .then(|| AdjustTime::Doubt(GroupClock { time: measured, ..self }.expiry_time()))
     }
 
+    /// What group 0 must commit at its time `now`, if a further group's time is `further`.
+    ///
+    /// Deadlines are given by group 0's time, so a group that is ahead refuses every command. Unless it is far ahead, it can't be
+    /// set back.
+    pub fn due_to_catch_up(self, now: Timestamp, further: Timestamp) -> Option<AdjustTime> {
+        (self.history.is_some() && further > now.plus_millis(LEAD_MILLIS_MAX) && !is_far_ahead(further, now))
+            .then_some(AdjustTime::CatchUp(further))
+    }
+
     /// The state of `group` after an adjustment.
     #[must_use]
     pub(crate) fn adjusted(self, adjustment: AdjustTime, group: GroupId) -> GroupClock {
@@ -162,7 +173,13 @@ impl GroupClock {
             AdjustTime::Doubt(limit) if limit < self.expiry_time() => {
                 (self.time, Some(Leap { from: limit, to: self.time }))
             }
-            AdjustTime::Retract(_) | AdjustTime::Doubt(_) | AdjustTime::Tick => (self.time, self.jump()),
+            AdjustTime::CatchUp(to) if to > self.time && !is_far_ahead(to, self.time) => {
+                let is_jump = to > self.time.plus_millis(GAIN_MILLIS_MAX);
+                (to, is_jump.then_some(Leap { from: self.expiry_time(), to }).or(self.jump()))
+            }
+            AdjustTime::Retract(_) | AdjustTime::Doubt(_) | AdjustTime::CatchUp(_) | AdjustTime::Tick => {
+                (self.time, self.jump())
+            }
         };
         let set_back = (time < self.time).then_some(Leap { from: self.time, to: time }).or(self.set_back());
         GroupClock { time, history: Some(ClockHistory { jump, set_back }) }

@@ -228,7 +228,8 @@ fn apply_until(
     let record = context.group;
     context.save(keys::group(), &record);
     // A refusal of a late command repeats by itself, and one whose deadline is out of bounds would be kept too long.
-    if in_time && bounded {
+    // One that moved the time past its own deadline would be kept for good.
+    if context.time() <= command.deadline && bounded {
         context.save(outcome_key, &OutcomeRecord(outcome.clone()));
     }
     Ok(outcome)

@@ -17,8 +17,10 @@ pub enum AdjustTime {
     Confirm(Timestamp),
     /// The clock has outrun the leader's monotonic clock: all beyond this expiry time is an unconfirmed jump.
     Doubt(Timestamp),
+    /// A further group has reached this time: moves on to it. A long step is an unconfirmed jump.
+    CatchUp(Timestamp),
 }
-wire! { enum AdjustTime { 0 => Tick, 1 => Retract(reading), 2 => Confirm(reading), 3 => Doubt(limit) } }
+wire! { enum AdjustTime { 0 => Tick, 1 => Retract(reading), 2 => Confirm(reading), 3 => Doubt(limit), 4 => CatchUp(time) } }
 
 impl CommandBody {
     /// The adjustment, if this command is one.

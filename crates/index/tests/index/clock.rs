@@ -279,6 +279,27 @@ fn further_groups_return_to_a_time_that_group_0_doubts() {
     assert_eq!(expiry_time_after_return(real.plus_millis(YEAR)), directory.now);
 }
 
+#[test]
+fn group_0_catches_up_with_a_lead_that_is_not_set_back_and_doubts_a_long_one() {
+    let mut group = ticking();
+    let real = group.now;
+    for lead in [1_000, 3 * HOUR] {
+        assert_eq!(clock(&group).due_to_catch_up(real, real.plus_millis(lead)), None);
+    }
+    for lead in [20_000, HOUR] {
+        let due = clock(&group).due_to_catch_up(group.now, real.plus_millis(lead)).expect("it is behind");
+        run(&mut group, due);
+        group.now = clock(&group).time;
+        assert_eq!(group.now, real.plus_millis(lead));
+        assert_eq!(clock(&group).expiry_time(), real.plus_millis(20_000));
+    }
+    let before = clock(&group);
+    for stale in [real, real.plus_millis(YEAR)] {
+        run(&mut group, AdjustTime::CatchUp(stale));
+        assert_eq!(clock(&group), before);
+    }
+}
+
 proptest! {
     #[test]
     fn whatever_years_the_clock_shows_expiry_keeps_to_real_time_and_the_right_clock_heals(
@@ -314,6 +335,7 @@ fn the_bytes_of_clocks_are_golden() {
         ("command: doubt", command(AdjustTime::Doubt(Timestamp(7)).into())),
         ("query: future buckets", query(ListFutureBuckets { limit: 4 })),
         ("answer: future buckets", answer_at(level, Answer::ListFutureBuckets(vec![name]))),
+        ("command: catch up", command(AdjustTime::CatchUp(Timestamp(8)).into())),
     ];
     pinned(&all, &expect_file!["../golden/level-6-clock.txt"]);
 }

@@ -32,7 +32,11 @@ impl Group {
                 (reading, self.witness(reading))
             }
             Some(directory) => {
-                (directory.time().now(), directory.rows().clock().witness_for(self.rows().clock()))
+                let (reading, theirs, own) =
+                    (directory.time().now(), directory.rows().clock(), self.rows().clock());
+                // Group 0 can't vouch for a time that it has yet to reach.
+                let is_behind = theirs.due_to_catch_up(reading, own.time).is_some();
+                (reading, theirs.witness_for(own).filter(|_| !is_behind))
             }
             None => (date, None),
         };
@@ -52,7 +56,15 @@ impl Group {
 
     /// One round of upkeep. `logged` is the doubt of the last round.
     pub(crate) async fn keep_time(&self, directory: &Group, logged: &mut Option<ClockDoubt>) {
-        let (group, leads) = (self.id().0, self.time().leader_time().is_some());
+        let time = self.time().leader_time();
+        let (group, leads) = (self.id().0, time.is_some());
+        if let Some(time) = time
+            && self.id() != GroupId::DIRECTORY
+            && let Some(adjustment) = directory.rows().clock().due_to_catch_up(directory.time().now(), time)
+            && directory.leader().is_some()
+        {
+            directory.propose_adjustment(adjustment).await;
+        }
         // The operator's confirmation may have been given to a follower.
         let is_own = |due: &AdjustTime| {
             leads
@@ -61,12 +73,7 @@ impl Group {
                     && self.leader().is_some()
         };
         if let Some(adjustment) = self.due_adjustment(self.time().now(), Some(directory)).filter(is_own) {
-            match self.propose_own(adjustment.into()).await {
-                Ok(outcome) => self.note_adjustment(adjustment, &outcome),
-                Err(error) => {
-                    tracing::debug!(group, %error, "can't adjust the group's time; trying again later");
-                }
-            }
+            self.propose_adjustment(adjustment).await;
         }
         let doubt = self.clock_doubt().filter(|_| leads);
         if let Some(doubt) = doubt
@@ -75,6 +82,15 @@ impl Group {
             tracing::warn!(group, "{doubt}");
         }
         *logged = doubt;
+    }
+
+    async fn propose_adjustment(&self, adjustment: AdjustTime) {
+        match self.propose_own(adjustment.into()).await {
+            Ok(outcome) => self.note_adjustment(adjustment, &outcome),
+            Err(error) => {
+                tracing::debug!(group = self.id().0, %error, "can't adjust the group's time; trying again later");
+            }
+        }
     }
 
     /// Commits the adjustment that is due, for a command that can't wait for the next round. The command's own date may be
@@ -100,6 +116,9 @@ impl Group {
             }
             (AdjustTime::Confirm(_), Ok(_)) => {
                 tracing::info!(group, "the clock was confirmed; the store's time follows it");
+            }
+            (AdjustTime::CatchUp(_), Ok(_)) => {
+                tracing::info!(group, "a further group was ahead; the store's time has caught up with it");
             }
         }
     }

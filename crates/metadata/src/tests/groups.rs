@@ -1,7 +1,7 @@
 //! Further groups: founded, moved and deleted as group 0 lists them.
 
 use esker_index::clock::agree;
-use esker_index::command::{ChangeGroup, CommandBody, GroupChange, RaiseLevel};
+use esker_index::command::{AdjustTime, ChangeGroup, CommandBody, GroupChange, RaiseLevel};
 use esker_index::query::{GetBucket, GetGroupClock, GetGroups};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata as _, Proposal};
@@ -154,6 +154,32 @@ async fn all_groups_doubt_a_jump_of_all_clocks_and_follow_its_correction_or_conf
             )
         })
         .await;
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_further_group_that_is_left_ahead_of_group_0_takes_writes_and_expires_nothing_early() {
+    let cluster = with_group(&[0, 1, 2], |_| ()).await;
+    write(&cluster, 0, RaiseLevel { level: FormatLevel::Six }.into()).await;
+    let client = cluster.client(0);
+    client.done(RaiseLevel { level: FormatLevel::Six }.into()).await;
+    let clock = async |group: GroupId| client.0.ask(group, GetGroupClock).await.unwrap_or_default();
+    // As after a jump that only group 0 has taken back.
+    let ahead = deadline_in(90 * 60_000);
+    until("the group is ahead", async || {
+        _ = client.0.propose(FURTHER, proposal(AdjustTime::CatchUp(ahead).into())).await;
+        clock(FURTHER).await.time >= ahead
+    })
+    .await;
+    until("a write by the cluster's time", async || {
+        let deadline = client.0.group_clock().now().plus_millis(10_000);
+        let write = Proposal { deadline, ..proposal(put(BUCKET, "k")) };
+        matches!(client.0.propose(FURTHER, write).await, Ok(Ok(_)))
+    })
+    .await;
+    for group in [GROUP, FURTHER] {
+        assert!(clock(group).await.expiry_time() < deadline_in(60_000), "{group:?}");
     }
     cluster.shutdown().await;
 }
