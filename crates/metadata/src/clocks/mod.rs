@@ -26,8 +26,8 @@ use crate::node::{Observer, votes_alone};
 use crate::rows::GroupRows;
 
 use floor::Floor;
-use samples::{RoundTrip, differ};
-pub(crate) use samples::{Samples, Trust};
+use samples::RoundTrip;
+pub(crate) use samples::{Samples, Trust, differ};
 use stopwatch::Stopwatch;
 
 /// What a leader tells its followers about the time.

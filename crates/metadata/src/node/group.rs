@@ -5,14 +5,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use esker_env::Clock;
-use esker_index::clock::agree;
 use esker_rpc::metadata::MetadataError;
 use esker_types::{GroupId, NodeId, Timestamp};
 use esker_wal::Wal;
 use openraft::errors::Fatal;
 use tokio::time::Instant;
 
-use crate::clocks::{GroupTime, Samples};
+use crate::clocks::{GroupTime, Samples, differ};
 use crate::machine::Busy;
 use crate::network::{Conditions, Followers, Peers};
 use crate::node::admission::Admission;
@@ -176,12 +175,12 @@ impl Group {
     }
 
     /// The time for a new proposal, if this replica leads and its clock is to be trusted: whole milliseconds, and
-    /// never less than for the one before, unless the time was set back.
+    /// never less than for the one before, unless the time has stepped back so far that commands would be late.
     pub(super) fn proposal_time(&self) -> Option<Timestamp> {
         let now = self.time.leader_time()?;
         let now = Timestamp::from_millis(now.millis());
         let before = self.last_proposed_at.fetch_max(now.micros(), Ordering::Relaxed);
-        if before > now.micros() && !agree(Timestamp(before), now) {
+        if before > now.micros() && differ(Timestamp(before), now) {
             self.last_proposed_at.store(now.micros(), Ordering::Relaxed);
             return Some(now);
         }

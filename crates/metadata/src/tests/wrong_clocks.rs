@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use esker_env::{Clock, SystemClock};
-use esker_index::command::RaiseLevel;
+use esker_index::command::{Command, RaiseLevel};
+use esker_index::outcome::Refusal;
 use esker_index::query::{GetGroupClock, GetGroupSummary};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, Proposal};
@@ -150,5 +151,21 @@ async fn steps_of_a_lone_nodes_clock_do_not_add_up_to_an_early_expiry() {
             &format!("{minutes} minutes ahead, the expiry time"),
         );
     }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_jump_during_which_nothing_was_logged_makes_no_later_command_late() {
+    let cluster = Cluster::alone(|_| ()).await;
+    let client = cluster.client(0);
+    let bucket = client.create_bucket("alpha").await;
+    let (deadline, body) = (right_now().plus_millis(20_000), put(bucket, "late"));
+    let late = Command { request: request(), deadline, proposed_at: Timestamp(0), body };
+    cluster.clocks[0].set_ahead(HOUR_MILLIS / 2);
+    let refused = client.0.group(GROUP).unwrap().propose_here(&late, late.encode()).await;
+    assert!(matches!(refused, Ok(Err(Refusal::Expired))));
+    cluster.clocks[0].set_ahead(0);
+    write(&client, bucket, "afterwards").await;
+    assert_right(group_time(&client).await, "the group's time");
     cluster.shutdown().await;
 }
