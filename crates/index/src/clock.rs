@@ -33,6 +33,14 @@ pub fn agree(one: Timestamp, other: Timestamp) -> bool {
     one.millis().abs_diff(other.millis()) <= AGREEMENT_MILLIS
 }
 
+/// What a further group's time `further` is judged by, and set back to, while group 0's is `now` and the clocks show `reading`.
+///
+/// For a group that is ahead that is the clock, as for group 0, which so never catches up with a time that it would retract.
+/// While group 0 is far ahead itself, it must return first.
+fn standard_for(further: Timestamp, now: Timestamp, reading: Timestamp) -> Timestamp {
+    if further > now.plus_millis(LEAD_MILLIS_MAX) && !is_far_ahead(now, reading) { reading } else { now }
+}
+
 /// A group's time, and how it got there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupClock {
@@ -88,14 +96,12 @@ impl GroupClock {
         clock.expiry_time().min(reading)
     }
 
-    /// The time with which this group can confirm another's: none if jumps are not being detected. One that includes a jump
-    /// serves only to set the other's expiry time back.
+    /// The time with which this group can confirm another's: none if it includes a jump, or jumps are not being detected.
     pub fn witness_for(self, other: GroupClock) -> Option<Timestamp> {
         // The other group may have logged a small jump a moment before this one does.
         let has_yet_to_see =
             |jump: Leap| agree(self.time, jump.to) && self.time.plus_millis(GAIN_MILLIS_MAX) < jump.to;
-        let is_certain = self.history?.jump.is_none() && !other.jump().is_some_and(has_yet_to_see);
-        (is_certain || is_far_ahead(other.expiry_time(), self.time)).then_some(self.time)
+        (self.history?.jump.is_none() && !other.jump().is_some_and(has_yet_to_see)).then_some(self.time)
     }
 
     /// What is wrong with the group's time while the machines' clocks show `reading`.
@@ -128,8 +134,34 @@ impl GroupClock {
         } else if self.is_jump_refuted_by(reading) {
             Some(AdjustTime::Retract(reading))
         } else {
-            (self.history.is_none() || date > self.time.plus_millis(TICK_MILLIS)).then_some(AdjustTime::Tick)
+            self.due_tick(date)
         }
+    }
+
+    /// The same for a further group, while group 0 has logged `directory` and its time is `now`.
+    pub fn due_to_follow(
+        self,
+        date: Timestamp,
+        directory: GroupClock,
+        now: Timestamp,
+        reading: Timestamp,
+    ) -> Option<AdjustTime> {
+        // A leader's time rises while nothing is logged, and it is that time which makes commands late.
+        let (own, limit) = (self.advanced(date), directory.advanced(now).expiry_time());
+        // A group that was founded during a jump has seen none. This can't alternate with confirming, which needs group 0 to
+        // have no jump.
+        if directory.jump().is_some() && own.expiry_time() > limit.plus_millis(GAIN_MILLIS_MAX) {
+            return Some(AdjustTime::Doubt(limit));
+        }
+        // Group 0 can't vouch for a time that it has yet to reach.
+        let vouches = directory.witness_for(own).is_some_and(|witness| agree(witness, now))
+            && directory.due_to_catch_up(now, reading, own.time).is_none();
+        let standard = standard_for(own.time, now, reading);
+        own.due(date, standard, vouches.then_some(standard)).or_else(|| self.due_tick(date))
+    }
+
+    fn due_tick(self, date: Timestamp) -> Option<AdjustTime> {
+        (self.history.is_none() || date > self.time.plus_millis(TICK_MILLIS)).then_some(AdjustTime::Tick)
     }
 
     /// What must be committed before a command dated `date`, if the monotonic clock says that the time is only `measured`.
@@ -142,8 +174,14 @@ impl GroupClock {
     ///
     /// Deadlines are given by group 0's time, so a group that is ahead refuses every command. Unless it is far ahead, it can't be
     /// set back.
-    pub fn due_to_catch_up(self, now: Timestamp, further: Timestamp) -> Option<AdjustTime> {
-        (self.history.is_some() && further > now.plus_millis(LEAD_MILLIS_MAX) && !is_far_ahead(further, now))
+    pub fn due_to_catch_up(
+        self,
+        now: Timestamp,
+        reading: Timestamp,
+        further: Timestamp,
+    ) -> Option<AdjustTime> {
+        let is_near = !is_far_ahead(further, standard_for(further, now, reading));
+        (self.history.is_some() && further > now.plus_millis(LEAD_MILLIS_MAX) && is_near)
             .then_some(AdjustTime::CatchUp(further))
     }
 
@@ -151,8 +189,7 @@ impl GroupClock {
     #[must_use]
     pub(crate) fn adjusted(self, adjustment: AdjustTime, group: GroupId) -> GroupClock {
         // Deadlines that the jump made pass must stay passed, or a command whose outcome was forgotten could apply twice.
-        // Further groups read the time of group 0, which has this margin already.
-        let margin = if group == GroupId::DIRECTORY { Command::LIFETIME_MILLIS_MAX } else { 0 };
+        let margin = Command::LIFETIME_MILLIS_MAX;
         let (time, jump) = match adjustment {
             AdjustTime::Confirm(reading) if is_far_ahead(self.time, reading) => {
                 (reading.plus_millis(margin), None)

@@ -259,24 +259,87 @@ fn a_measured_jump_is_confirmed_neither_by_a_group_that_missed_it_nor_by_a_parti
     assert_eq!(clock(&group).expiry_time(), before.time);
 }
 
+fn founded(at: Timestamp) -> Group {
+    let mut group = Group::new(GroupId(1));
+    group.now = at;
+    run(&mut group, RaiseLevel { level: FormatLevel::Six });
+    skip(&mut group, 0);
+    group
+}
+
+/// Does what both leaders do while the clocks show `reading`, until nothing is due. Returns the time that they agree on.
+fn follow(further: &mut Group, directory: &mut Group, reading: Timestamp) -> Timestamp {
+    for _ in 0..5 {
+        read_clock(directory, reading, None);
+        let (theirs, now) = (clock(directory), directory.now);
+        further.now = further.now.max(now);
+        if let Some(due) = theirs.due_to_catch_up(now, reading, further.now) {
+            run(directory, due);
+        } else if let Some(due) = clock(further).due_to_follow(further.now, theirs, now, reading) {
+            run(further, due);
+            further.now = clock(further).time;
+        } else {
+            assert_eq!(further.now, now);
+            return now;
+        }
+    }
+    panic!("the groups are adjusted again and again");
+}
+
 #[test]
-fn further_groups_return_to_a_time_that_group_0_doubts() {
+fn a_further_group_doubts_what_group_0_doubts_whenever_it_was_founded() {
+    for (age, jump) in [(0, YEAR), (HOUR, 0), (YEAR, 0)] {
+        let mut directory = ticking();
+        let real = directory.now;
+        step(&mut directory, HOUR);
+        let (doubting, reading) = (clock(&directory), directory.now);
+        let mut further = founded(real.plus_millis(age));
+        skip(&mut further, jump);
+        let now = follow(&mut further, &mut directory, reading);
+        assert_eq!(clock(&further).expiry_time(), real);
+
+        confirm(&mut directory, reading);
+        follow(&mut further, &mut directory, reading);
+        // A new leader's replica of group 0 may lack the confirmation for a while.
+        let stale = clock(&further).due_to_follow(now, doubting, now, reading).expect("it doubts again");
+        run(&mut further, stale);
+        follow(&mut further, &mut directory, reading);
+        assert_eq!(clock(&further).expiry_time(), now);
+    }
+}
+
+#[test]
+fn a_further_group_that_is_far_ahead_of_the_clock_is_set_back() {
+    const MINUTE: u64 = 60_000;
+    // The steps that the two groups logged, and how far the further group's leader has gone on since.
+    for (directory_step, further_step, unlogged, lead_left) in [
+        (2 * HOUR + 30_000, 2 * HOUR + 30_000, 0, MINUTE),
+        (3 * HOUR, 114 * MINUTE, 12 * MINUTE, MINUTE),
+        (90 * MINUTE, 3 * HOUR, 0, 90 * MINUTE),
+    ] {
+        let mut directory = ticking();
+        let real = directory.now;
+        let mut further = founded(real);
+        step(&mut directory, directory_step);
+        step(&mut further, further_step);
+        further.now = further.now.plus_millis(unlogged);
+        assert_eq!(follow(&mut further, &mut directory, real), real.plus_millis(lead_left));
+        assert!(clock(&further).expiry_time() <= real.plus_millis(MINUTE));
+    }
+}
+
+#[test]
+fn further_groups_that_alone_logged_a_jump_apply_no_command_twice_and_share_one_margin() {
     let mut directory = ticking();
     let real = directory.now;
-    step(&mut directory, HOUR);
-    let expiry_time_after_return = |founded_at| {
-        let mut further = Group::new(GroupId(1));
-        further.now = founded_at;
-        run(&mut further, RaiseLevel { level: FormatLevel::Six });
-        skip(&mut further, 0);
+    for mut further in [founded(real), founded(real)] {
+        let applied = dated(&further, AdjustTime::Tick.into());
+        further.apply(&applied).expect("it is done");
         skip(&mut further, YEAR);
-        let witness = clock(&directory).witness_for(clock(&further));
-        read_clock(&mut further, directory.now, witness);
-        assert_eq!(clock(&further).time, directory.now);
-        clock(&further).expiry_time()
-    };
-    assert_eq!(expiry_time_after_return(real), real);
-    assert_eq!(expiry_time_after_return(real.plus_millis(YEAR)), directory.now);
+        let now = follow(&mut further, &mut directory, real);
+        assert_eq!(now, real.plus_millis(Command::LIFETIME_MILLIS_MAX));
+        assert_eq!(further.apply(&applied), Err(Refusal::Expired), "its outcome was forgotten");
+    }
 }
 
 #[test]
@@ -284,10 +347,13 @@ fn group_0_catches_up_with_a_lead_that_is_not_set_back_and_doubts_a_long_one() {
     let mut group = ticking();
     let real = group.now;
     for lead in [1_000, 3 * HOUR] {
-        assert_eq!(clock(&group).due_to_catch_up(real, real.plus_millis(lead)), None);
+        assert_eq!(clock(&group).due_to_catch_up(real, real, real.plus_millis(lead)), None);
     }
+    let (past, ahead) = (Timestamp::from_millis(49 * YEAR), real.plus_millis(HOUR));
+    assert_eq!(clock(&group).due_to_catch_up(real, past, ahead), Some(AdjustTime::CatchUp(ahead)));
     for lead in [20_000, HOUR] {
-        let due = clock(&group).due_to_catch_up(group.now, real.plus_millis(lead)).expect("it is behind");
+        let due =
+            clock(&group).due_to_catch_up(group.now, real, real.plus_millis(lead)).expect("it is behind");
         run(&mut group, due);
         group.now = clock(&group).time;
         assert_eq!(group.now, real.plus_millis(lead));

@@ -5,9 +5,9 @@ use crate::support::requests::{BUCKET, copy, open_bucket, put, version};
 use crate::support::rows::Group;
 use crate::support::stripes::{cluster, put_coded, stripe_of};
 use esker_index::command::{
-    AdjustTime, AssignBucket, BanShards, BatchChange, ChangeBatchJob, ChangeGroup, CommandBody, CreateBucket,
-    GroupChange, GroupChoice, Guard, HoldGarbage, NewData, NewStripes, OpenBucket, PutObject, QuotaShare,
-    RaiseLevel, SetGroupCount, SetNodeState, ShareQuotas, StoredData,
+    AdjustTime, AssignBucket, BanShards, BatchChange, ChangeBatchJob, ChangeGroup, Command, CommandBody,
+    CreateBucket, GroupChange, GroupChoice, Guard, HoldGarbage, NewData, NewStripes, OpenBucket, PutObject,
+    QuotaShare, RaiseLevel, SetGroupCount, SetNodeState, ShareQuotas, StoredData,
 };
 use esker_index::keys;
 use esker_index::outcome::Refusal;
@@ -219,9 +219,9 @@ fn a_ban_and_new_shards_on_its_node_exclude_each_other() {
     group.now = real.plus_millis(365 * 86_400_000);
     group.run(BanShards { node }.into()).expect("it has no shards");
     group.run(AdjustTime::Confirm(real).into()).expect("the time is set back");
-    group.now = real;
+    group.now = real.plus_millis(Command::LIFETIME_MILLIS_MAX);
     assert_eq!(group.run(coded(1)), Err(Refusal::UnfitNode { node }));
-    group.now = real.plus_millis(BanShards::LIFETIME_MILLIS);
+    group.now = group.now.plus_millis(BanShards::LIFETIME_MILLIS);
     group.run(coded(2)).expect("a ban from the future lasts no longer");
 }
 

@@ -26,21 +26,17 @@ impl Group {
         if self.rows().level() < FormatLevel::Six {
             return None;
         }
-        let (reading, witness) = match directory {
+        self.time().unlogged_jump().or_else(|| match directory {
             _ if self.id() == GroupId::DIRECTORY => {
                 let reading = self.time().local_now();
-                (reading, self.witness(reading))
+                self.rows().clock().due(date, reading, self.witness(reading))
             }
             Some(directory) => {
-                let (reading, theirs, own) =
-                    (directory.time().now(), directory.rows().clock(), self.rows().clock());
-                // Group 0 can't vouch for a time that it has yet to reach.
-                let is_behind = theirs.due_to_catch_up(reading, own.time).is_some();
-                (reading, theirs.witness_for(own).filter(|_| !is_behind))
+                let (own, theirs) = (self.rows().clock(), directory.rows().clock());
+                own.due_to_follow(date, theirs, directory.time().now(), directory.time().local_now())
             }
-            None => (date, None),
-        };
-        self.time().unlogged_jump().or_else(|| self.rows().clock().due(date, reading, witness))
+            None => self.rows().clock().due(date, date, None),
+        })
     }
 
     /// The time that the operator vouches for, through this node's settings.
@@ -60,7 +56,11 @@ impl Group {
         let (group, leads) = (self.id().0, time.is_some());
         if let Some(time) = time
             && self.id() != GroupId::DIRECTORY
-            && let Some(adjustment) = directory.rows().clock().due_to_catch_up(directory.time().now(), time)
+            && let Some(adjustment) = directory.rows().clock().due_to_catch_up(
+                directory.time().now(),
+                directory.time().local_now(),
+                time,
+            )
             && directory.leader().is_some()
         {
             directory.propose_adjustment(adjustment).await;
