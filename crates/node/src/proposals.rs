@@ -91,6 +91,8 @@ impl Proposals {
         for group in groups.open().into_iter().rev() {
             match self.propose_to(group, RaiseLevel { level }.into(), DEADLINE).await {
                 Ok(Ok(())) => {}
+                // A group that is ahead of group 0 finds every deadline passed. Its leader raises it after group 0.
+                Ok(Err(Refusal::Expired)) if group != GroupId::DIRECTORY => {}
                 Ok(Err(refusal)) => return Err(ControlError::Refused(refusal.to_string())),
                 Err(error) => return Err(ControlError::Unavailable(error.to_string())),
             }
@@ -134,4 +136,34 @@ pub fn host_of(settings: &crate::settings::ClusterSettings) -> String {
     }
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     name.chars().filter(|c| !c.is_control() && !c.is_whitespace()).take(64).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_env::Clock as _;
+    use esker_index::command::{ChangeGroup, GroupChange};
+    use esker_rpc::testing::{MemoryMetadata, sample};
+    use std::sync::Arc;
+
+    #[tokio::test]
+    async fn a_further_group_that_is_ahead_does_not_block_an_upgrade() {
+        let (clock, group, node) = (sample::clock(), GroupId(1), NodeId(1));
+        let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
+        let run = |group: GroupId, body: CommandBody| assert!(metadata.apply(group, body).is_ok());
+        metadata.raise_level_to(FormatLevel::Five);
+        run(GroupId::DIRECTORY, RegisterNode { node, info: sample::node_info("", "") }.into());
+        let report = GroupChange::Report { voters: vec![node], learners: Vec::new() };
+        for (epoch, change) in [(0, GroupChange::Plan(vec![node])), (1, report)] {
+            run(GroupId::DIRECTORY, ChangeGroup { group, epoch, change }.into());
+        }
+        let real = clock.now();
+        clock.jump_to(real.plus_millis(3_600_000));
+        run(group, RaiseLevel { level: FormatLevel::Five }.into());
+        clock.jump_to(real);
+
+        let proposals = Proposals(sample::proposer(metadata, clock));
+        assert!(proposals.raise_level(FormatLevel::Six).await.is_ok());
+        assert_eq!(proposals.level(), FormatLevel::Six);
+    }
 }
