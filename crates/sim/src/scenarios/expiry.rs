@@ -95,12 +95,16 @@ pub async fn unexpired(session: &Session, time: &SimTime) -> Result<Option<Strin
     let is_held = |version: &VersionEntry| {
         version.record.object().is_some_and(|object| object.lock.legal_hold == Some(LegalHold::On))
     };
+    let is_in_future = |date: Timestamp| {
+        let is_unawaited = date > time.now().plus_millis(LEAD_AWAITED_MILLIS);
+        time.is_far_ahead(date) || (is_unawaited && date <= time.latest_believable())
+    };
     let versions = session.in_bucket(BUCKET).versions().await.map_err(|error| error.to_string())?;
     let left = versions.iter().zip(versions.iter().skip(1)).find(|(newer, version)| {
         !(version.latest
             || is_held(version)
             || is_retained(session, version, time)
-            || newer.record.last_modified > time.now().plus_millis(LEAD_AWAITED_MILLIS))
+            || is_in_future(newer.record.last_modified))
     });
     Ok(left.map(|(_, version)| format!("{version:?} has not expired")))
 }
