@@ -20,6 +20,8 @@ const FAILURE_SAMPLE: u64 = 1_000;
 const REMOVED_PER_STEP: usize = 500;
 /// How many windows are checked for their age when one is added.
 const WINDOWS_CHECKED: usize = 16;
+/// Covers how far a further group's expiry time is behind group 0's if they date a jump differently.
+const EXPIRY_LAG_MILLIS: u64 = 86_400_000;
 
 pub(crate) fn create(context: &mut Context<'_>, command: &CreateBatchJob) -> Applied {
     let CreateBatchJob { id, operation, description, priority, definition } = command.clone();
@@ -80,7 +82,7 @@ fn task_in_window(
     task: u64,
     command: impl FnOnce(&mut Context<'_>) -> Applied,
 ) -> Applied {
-    let (row, now) = (keys::batch_window(id), context.time());
+    let (row, now) = (keys::batch_window(id), window_time(context));
     let before = load::<BatchWindow>(context.rows, &row)?.filter(|window| window.is_valid(now));
     if before.is_some_and(|window| window.has(task)) {
         refuse!(Refusal::BatchTaskSettled);
@@ -90,14 +92,23 @@ fn task_in_window(
         if before.is_none() {
             forget_windows(context, &row)?;
         }
-        context.save(row, &before.unwrap_or_default().with(task, now));
+        // With a future date, the window would outlast its job once the time is set back.
+        let at = context.group.clock().expiry_time();
+        context.save(row, &before.unwrap_or_default().with(task, at));
     }
     Ok(outcome)
 }
 
+/// The time by which windows end. One must survive a jump of the clock, but not its job, which goes by group 0's expiry time:
+/// a new job with the same id would skip its tasks.
+fn window_time(context: &Context<'_>) -> Timestamp {
+    // Not the context's expiry time, with which a dry run would hold back tasks.
+    context.group.clock().expiry_time().plus_millis(EXPIRY_LAG_MILLIS).min(context.time())
+}
+
 /// Removes the old windows among those that follow a new one. Job ids are random, so each gets its turn.
 fn forget_windows(context: &mut Context<'_>, new: &[u8]) -> Result<(), RowsError> {
-    let (now, end) = (context.time(), keys::prefix_end(RowKind::BatchWindow.tag()));
+    let (now, end) = (window_time(context), keys::prefix_end(RowKind::BatchWindow.tag()));
     let (mut old, mut seen) = (Vec::new(), 0);
     context.rows.scan(new, &end, &mut |row, value| {
         if BatchWindow::decode(value.clone()).is_ok_and(|window| !window.is_valid(now)) {

@@ -4,7 +4,9 @@ use crate::support::golden::{self, pinned, record_at};
 use crate::support::requests::{BUCKET, copy, group_at, put};
 use crate::support::rows::Group;
 use esker_index::command::BatchChange::{self, *};
-use esker_index::command::{AdjustTime, ChangeBatchJob, CommandBody, CreateBatchJob, Guard, NewData};
+use esker_index::command::{
+    AdjustTime, ChangeBatchJob, CommandBody, CreateBatchJob, Guard, NewData, RaiseLevel,
+};
 use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
 use esker_index::query::{GetBatchJob, GetBucket, ListBatchFailures, ListBatchJobs, ListDueBatchJobs, Query};
 use esker_index::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
@@ -187,6 +189,25 @@ fn a_job_with_the_token_of_an_expired_one_runs_all_its_tasks_in_a_further_group(
     assert_eq!(run_both(started.plus_millis(89 * DAY_MILLIS)), settled);
     assert_eq!(run_both(expired), [Ok(()), Ok(())]);
     assert_eq!(run_both(expired), settled);
+}
+
+// scale 8
+#[test]
+fn a_window_of_tasks_survives_a_jump_of_the_clock_and_lasts_no_longer_for_it() {
+    let mut further = crate::groups::further();
+    further.run(RaiseLevel { level: FormatLevel::Six }.into()).expect("the level rises");
+    further.run(AdjustTime::Tick.into()).expect("jumps are detected from now on");
+    further.run(put("source", NewData::Inline("12345".into())).into()).expect("it is stored");
+    further.run(task(0, "source")).expect("it is new");
+    let real = further.now;
+    further.now = real.plus_millis(365 * DAY_MILLIS);
+    assert_eq!(further.run(task(0, "source")), Err(Refusal::BatchTaskSettled));
+    further.run(task(1, "source")).expect("it is new");
+
+    further.run(AdjustTime::Retract(real).into()).expect("the time is set back");
+    further.now = real.plus_millis(91 * DAY_MILLIS);
+    further.run(AdjustTime::Confirm(further.now).into()).expect("it is applied");
+    further.run(task(0, "source")).expect("it is that of a new job with the same token");
 }
 
 #[test]

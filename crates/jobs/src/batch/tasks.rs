@@ -100,7 +100,9 @@ async fn took_effect_elsewhere(client: &JobClient<'_>, number: u64, row: &Row) -
         return Ok(false);
     };
     let window = objects.metadata.ask(group, GetBatchWindow { id: client.id }).await.map_err(interrupted)?;
-    Ok(window.is_some_and(|window| window.is_valid(objects.clock.now()) && window.has(number)))
+    let Some(window) = window.filter(|window| window.has(number)) else { return Ok(false) };
+    // An earlier job with this id was removed by the time of group 0, which the further group may have yet to confirm.
+    Ok(window.is_valid(objects.metadata.expiry_time(GroupId::DIRECTORY).await.map_err(interrupted)?))
 }
 
 async fn attempt(
