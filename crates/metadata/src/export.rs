@@ -44,7 +44,8 @@ pub fn salvage(
 ) -> io::Result<((u64, u64), RowBatches)> {
     let view = GroupRows::open(engine, group).map_err(io::Error::other)?.view();
     let last = replay(&wal, group, view.pointer.applied, &mut |_| Ok(()))?;
-    let last = last.ok_or_else(|| io::Error::other("this node has no copy of the index"))?;
+    let last =
+        last.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "this node has no copy of the index"))?;
     let rows = produce(move |batches| {
         let mut rows = Overlay::new(&*view);
         replay(&wal, group, view.pointer.applied, &mut |command| {

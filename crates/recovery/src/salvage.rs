@@ -113,7 +113,14 @@ impl Salvage {
                 let groups = wal.groups().into_iter().map(GroupId).chain([GroupId::DIRECTORY]).collect();
                 let wal = Arc::new(wal);
                 let read = |group| esker_metadata::salvage(engine.clone(), wal.clone(), group);
-                saved.backup = Some(copy_index(groups, read, Extent::Whole, cluster, lease).await?);
+                // A node that had just joined may have data, and no index yet.
+                let error = wal.groups().is_empty().then(|| read(GroupId::DIRECTORY).err()).flatten();
+                match error.filter(|error| error.kind() == io::ErrorKind::NotFound) {
+                    Some(why) => esker_cli::terminal::note(&format!("esker: no index was saved: {why}")),
+                    None => {
+                        saved.backup = Some(copy_index(groups, read, Extent::Whole, cluster, lease).await?);
+                    }
+                }
             }
             Ok(saved.report().output(format))
         })

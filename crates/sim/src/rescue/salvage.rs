@@ -9,7 +9,7 @@ use esker_recovery::Command;
 use std::sync::Arc;
 
 /// What the command says of a machine that had not finished joining.
-const NOTHING_THERE: [&str; 2] = ["there is no node's data", "this node has no copy of the index"];
+const NOTHING_THERE: &str = "there is no node's data";
 
 /// Keeps what a power cut would leave now. One machine is destroyed, if no acknowledged write depends on it.
 ///
@@ -42,7 +42,7 @@ pub fn run(cluster: &Cluster) -> Result<(), String> {
     let survivors = std::mem::take(&mut vault.state().survivors);
     for machine in survivors {
         let was_joining = !machine.is_member();
-        let is_excused = |error: &str| was_joining && NOTHING_THERE.iter().any(|it| error.contains(it));
+        let is_excused = |error: &str| was_joining && error.contains(NOTHING_THERE);
         let command = Command::Salvage(arguments(""), given(node::settings(&machine, plan)));
         let saved = offline(command.run_on(&stopped(&machine, plan, vault)));
         cluster.note(format_args!("operator: esker salvage on {}: {saved:?}", machine.name));
