@@ -72,12 +72,10 @@ impl Visit {
         let is_overtaken = at_head.can_allow(needs) && !at_end.can_allow(needs);
         // access 16: only those who may list learn that something is missing.
         let Need { right, route, key } = needs[0];
-        let mut with_list = self.needs.clone();
-        with_list.extend((right == Right::Read).then_some(Need {
-            right: Right::List,
-            route: Route::Plain,
-            key,
-        }));
+        let list = (right == Right::Read).then_some(Need { right: Right::List, route: Route::Plain, key });
+        let with_list: Vec<Need> = needs.iter().copied().chain(list).collect();
+        // A copy's target and its source are decided one after the other, so they may meet different states.
+        let of_source: Vec<Need> = [needs[0]].into_iter().chain(list).collect();
         let wrong = |what: &str| Err(format!("a request {what}: {self:?} at {now:?}, in {ever:?}"));
         let Some(failure) = failure else {
             return match at_end.can_allow(needs) {
@@ -97,7 +95,9 @@ impl Visit {
                 (true, "view missing")
             }
             ("InvalidObjectState", Route::View) => (ever.can_allow(needs), "view missing"),
-            ("NoSuchKey" | "NoSuchVersion", _) => (ever.can_allow(&with_list), "absence told"),
+            ("NoSuchKey" | "NoSuchVersion", _) => {
+                (ever.can_allow(needs) && ever.can_allow(&of_source), "absence told")
+            }
             ("NoSuchBucket", _) => (ever.buckets.iter().any(Option::is_none), "bucket missing"),
             ("InvalidAccessKeyId", _) => (ever.callers.iter().any(Option::is_none), "removed user refused"),
             ("AccessDenied", _) => {
