@@ -48,6 +48,8 @@ struct State {
     stripes: Stripes,
     /// Whether the limits for hosts or zones apply to every new stripe.
     has_limits: bool,
+    /// The host or zone of each node that has ever started.
+    domains: BTreeMap<NodeId, usize>,
 }
 
 impl Watch {

@@ -23,6 +23,7 @@ impl Watch {
 
     /// A node is about to start its roles in a cluster. Clients would lose what they wrote to a second one.
     pub fn looks_at_store(&self, machine: &Machine, cluster: ClusterId) {
+        self.lock().domains.insert(machine.node(), domain_of(machine.at));
         let first = *self.lock().store.get_or_insert(cluster);
         if cluster != first {
             self.oracle.wrong(format!("{} is in a second store, {cluster}, beside {first}", machine.name));
@@ -64,6 +65,8 @@ impl Watch {
                     self.oracle.saw("node with shards lost by silence");
                 }
             }
+            // So may giving up a wiped node before another one is in its domain.
+            NodeState::Lost if state.domains.get(&node) != Some(&0) => state.has_limits = false,
             _ => {}
         }
     }
