@@ -6,21 +6,21 @@ pub(super) use text::summary;
 
 use super::s3_port::{S3Port, command};
 use super::{Wanted, read, with_admin_code};
+use crate::follow::until_stopped;
 use crate::format::counted;
 use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, job, terminal};
 use clap::Subcommand;
+use esker_client::Request;
 use esker_client::api::Call;
 use esker_client::api::cluster::erasure::{Erasure, Plan};
-use esker_client::{Policy, Request};
 use esker_types::ErasureMode;
 use esker_types::units::parse_rate;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-const POLL: Duration = Duration::from_millis(500);
 /// How often a run says again what it waits for, if that has not changed.
 const REMINDER: Duration = Duration::from_secs(60);
 
@@ -62,10 +62,6 @@ async fn ask<T: DeserializeOwned>(port: &S3Port, request: Request) -> Result<T, 
     read(&port.0.endpoint(), port.send(request).await)
 }
 
-async fn status(port: &S3Port) -> Result<Erasure, Error> {
-    ask(port, Call::ErasureStatus.request()).await
-}
-
 /// Sends all settings in one request, so that the server checks them together.
 pub(super) async fn set(port: &S3Port, wanted: &Wanted) -> Result<Report, Error> {
     let request = command(Call::SetErasure)
@@ -99,7 +95,7 @@ pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, 
             let verified = verify(port, bucket.as_deref(), detach).await;
             return verified.map_err(|error| with_admin_code(&port.0.endpoint(), error));
         }
-        ErasureCommand::Status => status(port).await?,
+        ErasureCommand::Status => ask(port, Call::ErasureStatus.request()).await?,
         ErasureCommand::Run { detach } => {
             let started = ask(port, command(Call::RunErasure).repeatable()).await?;
             if detach { started } else { follow(port, started).await? }
@@ -129,13 +125,14 @@ async fn verify(port: &S3Port, bucket: Option<&str>, detach: bool) -> Result<Rep
 }
 
 /// Waits for the end of the run, across elections and restarts.
-async fn follow(port: &S3Port, mut erasure: Erasure) -> Result<Erasure, Error> {
-    let port = S3Port(port.0.clone().with_policy(Policy::BULK));
+async fn follow(port: &S3Port, started: Erasure) -> Result<Erasure, Error> {
+    let endpoint = &port.0.endpoint();
+    let again = || async move { read(endpoint, Ok(port.0.text(Call::ErasureStatus.request()).await?)) };
     let (mut reported, mut reported_at) = (Vec::new(), Instant::now());
-    while let Some(run) = erasure.run.as_ref().filter(|run| !run.finished) {
-        if let Some(why) = &run.blocked {
-            return Err(Error::Failed(format!("the run can't finish: {why}")));
-        }
+    let is_running = |erasure: &Erasure| {
+        let Some(run) = erasure.run.as_ref().filter(|run| !run.finished && run.blocked.is_none()) else {
+            return false;
+        };
         if run.waiting_for != reported || reported_at.elapsed() >= REMINDER {
             terminal::waits(&format!(
                 "{}; backlog: {}",
@@ -144,9 +141,14 @@ async fn follow(port: &S3Port, mut erasure: Erasure) -> Result<Erasure, Error> {
             ));
             (reported, reported_at) = (run.waiting_for.clone(), Instant::now());
         }
-        sleep(POLL).await;
-        let hint = "the run continues; see esker admin erasure status";
-        erasure = status(&port).await.map_err(|error| error.with_hint(hint.to_owned()))?;
+        true
+    };
+    let erasure = until_stopped(started, again, is_running).await.map_err(|error| {
+        with_admin_code(endpoint, error)
+            .with_hint("the run continues; see esker admin erasure status".to_owned())
+    })?;
+    match erasure.run.as_ref().filter(|run| !run.finished).and_then(|run| run.blocked.as_ref()) {
+        Some(why) => Err(Error::Failed(format!("the run can't finish: {why}"))),
+        None => Ok(erasure),
     }
-    Ok(erasure)
 }
