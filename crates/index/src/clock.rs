@@ -33,12 +33,12 @@ pub fn agree(one: Timestamp, other: Timestamp) -> bool {
     one.millis().abs_diff(other.millis()) <= AGREEMENT_MILLIS
 }
 
-/// What a further group's time `further` is judged by, and set back to, while group 0's is `now` and the clocks show `reading`.
+/// What a further group's time is judged by while group 0's is `now` and the clocks show `reading`.
 ///
-/// For a group that is ahead that is the clock, as for group 0, which so never catches up with a time that it would retract.
-/// While group 0 is far ahead itself, it must return first.
-fn standard_for(further: Timestamp, now: Timestamp, reading: Timestamp) -> Timestamp {
-    if further > now.plus_millis(LEAD_MILLIS_MAX) && !is_far_ahead(now, reading) { reading } else { now }
+/// Setting back adds a margin to it, so a group returns neither to before the time of group 0, which dates its next command, nor
+/// beyond a margin that group 0 has already.
+fn standard(now: Timestamp, reading: Timestamp) -> Timestamp {
+    reading.max(Timestamp(now.0.saturating_sub(Command::LIFETIME_MILLIS_MAX * 1000)))
 }
 
 /// A group's time, and how it got there.
@@ -156,7 +156,7 @@ impl GroupClock {
         // Group 0 can't vouch for a time that it has yet to reach.
         let vouches = directory.witness_for(own).is_some_and(|witness| agree(witness, now))
             && directory.due_to_catch_up(now, reading, own.time).is_none();
-        let standard = standard_for(own.time, now, reading);
+        let standard = standard(now, reading);
         own.due(date, standard, vouches.then_some(standard)).or_else(|| self.due_tick(date))
     }
 
@@ -180,7 +180,7 @@ impl GroupClock {
         reading: Timestamp,
         further: Timestamp,
     ) -> Option<AdjustTime> {
-        let is_near = !is_far_ahead(further, standard_for(further, now, reading));
+        let is_near = !is_far_ahead(further, standard(now, reading));
         (self.history.is_some() && further > now.plus_millis(LEAD_MILLIS_MAX) && is_near)
             .then_some(AdjustTime::CatchUp(further))
     }

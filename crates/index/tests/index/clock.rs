@@ -278,6 +278,7 @@ fn follow(further: &mut Group, directory: &mut Group, reading: Timestamp) -> Tim
         } else if let Some(due) = clock(further).due_to_follow(further.now, theirs, now, reading) {
             run(further, due);
             further.now = clock(further).time;
+            assert!(further.now >= now, "its next command would be a jump that nobody measures");
         } else {
             assert_eq!(further.now, now);
             return now;
@@ -313,9 +314,10 @@ fn a_further_group_that_is_far_ahead_of_the_clock_is_set_back() {
     const MINUTE: u64 = 60_000;
     // The steps that the two groups logged, and how far the further group's leader has gone on since.
     for (directory_step, further_step, unlogged, lead_left) in [
+        (90 * MINUTE, 4 * HOUR, 0, 90 * MINUTE),
         (2 * HOUR + 30_000, 2 * HOUR + 30_000, 0, MINUTE),
         (3 * HOUR, 114 * MINUTE, 12 * MINUTE, MINUTE),
-        (90 * MINUTE, 3 * HOUR, 0, 90 * MINUTE),
+        (90 * MINUTE, 3 * HOUR, 0, MINUTE),
     ] {
         let mut directory = ticking();
         let real = directory.now;
