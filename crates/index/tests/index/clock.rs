@@ -288,6 +288,15 @@ fn follow(further: &mut Group, directory: &mut Group, reading: Timestamp) -> Tim
 }
 
 #[test]
+fn confirming_the_clock_confirms_no_lead() {
+    let mut group = ticking();
+    let real = group.now;
+    step(&mut group, HOUR);
+    confirm(&mut group, real);
+    assert_eq!(clock(&group).expiry_time(), real);
+}
+
+#[test]
 fn a_further_group_doubts_what_group_0_doubts_whenever_it_was_founded() {
     for (age, jump) in [(0, YEAR), (HOUR, 0), (YEAR, 0)] {
         let mut directory = ticking();
