@@ -82,8 +82,8 @@ fn task_in_window(
     task: u64,
     command: impl FnOnce(&mut Context<'_>) -> Applied,
 ) -> Applied {
-    let (row, now) = (keys::batch_window(id), window_time(context));
-    let before = load::<BatchWindow>(context.rows, &row)?.filter(|window| window.is_valid(now));
+    let row = keys::batch_window(id);
+    let before = load::<BatchWindow>(context.rows, &row)?.filter(|window| is_valid(context, *window));
     if before.is_some_and(|window| window.has(task)) {
         refuse!(Refusal::BatchTaskSettled);
     }
@@ -92,26 +92,26 @@ fn task_in_window(
         if before.is_none() {
             forget_windows(context, &row)?;
         }
-        // With a future date, the window would outlast its job once the time is set back.
-        let at = context.group.clock().expiry_time();
-        context.save(row, &before.unwrap_or_default().with(task, at));
+        context.save(row, &before.unwrap_or_default().with(task, context.time()));
     }
     Ok(outcome)
 }
 
-/// The time by which windows end. One must survive a jump of the clock, but not its job, which goes by group 0's expiry time:
-/// a new job with the same id would skip its tasks.
-fn window_time(context: &Context<'_>) -> Timestamp {
+/// A window must survive a jump of the clock, but not its job, which goes by group 0's expiry time: a new job with the same id
+/// would skip its tasks.
+fn is_valid(context: &Context<'_>, window: BatchWindow) -> bool {
     // Not the context's expiry time, with which a dry run would hold back tasks.
-    context.group.clock().expiry_time().plus_millis(EXPIRY_LAG_MILLIS).min(context.time())
+    let clock = context.group.clock();
+    let now = clock.expiry_time().plus_millis(EXPIRY_LAG_MILLIS).min(clock.time);
+    BatchWindow { at: clock.corrected(window.at), ..window }.is_valid(now)
 }
 
 /// Removes the old windows among those that follow a new one. Job ids are random, so each gets its turn.
 fn forget_windows(context: &mut Context<'_>, new: &[u8]) -> Result<(), RowsError> {
-    let (now, end) = (window_time(context), keys::prefix_end(RowKind::BatchWindow.tag()));
+    let end = keys::prefix_end(RowKind::BatchWindow.tag());
     let (mut old, mut seen) = (Vec::new(), 0);
     context.rows.scan(new, &end, &mut |row, value| {
-        if BatchWindow::decode(value.clone()).is_ok_and(|window| !window.is_valid(now)) {
+        if BatchWindow::decode(value.clone()).is_ok_and(|window| !is_valid(context, window)) {
             old.push(row.to_vec());
         }
         seen += 1;

@@ -123,7 +123,7 @@ pub struct BatchWindow {
     pub last: u64,
     /// Bit `n` is set if task `last - n` took effect.
     pub done: u128,
-    /// The group's expiry time when the row last changed.
+    /// When the row last changed.
     pub at: Timestamp,
 }
 record! { "window of batch tasks", BatchWindow { last, done, at } }

@@ -208,6 +208,11 @@ fn a_window_of_tasks_survives_a_jump_of_the_clock_and_lasts_no_longer_for_it() {
     further.now = real.plus_millis(91 * DAY_MILLIS);
     further.run(AdjustTime::Confirm(further.now).into()).expect("it is applied");
     further.run(task(0, "source")).expect("it is that of a new job with the same token");
+
+    further.now = further.now.plus_millis(91 * DAY_MILLIS);
+    further.run(task(1, "source")).expect("it is new");
+    further.run(AdjustTime::Confirm(further.now).into()).expect("the downtime is confirmed");
+    assert_eq!(further.run(task(1, "source")), Err(Refusal::BatchTaskSettled));
 }
 
 #[test]
