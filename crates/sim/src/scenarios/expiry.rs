@@ -31,8 +31,6 @@ const RETENTION_MILLIS: std::ops::Range<u64> = 2_000..6_000;
 const PAUSE_MILLIS: std::ops::Range<u64> = 200..800;
 /// Once nothing fails, a deletion is decided within this time.
 const REFUSAL_LIMIT: Duration = Duration::from_secs(20);
-/// The final check waits for dates that are up to so far ahead.
-const LEAD_AWAITED_MILLIS: u64 = 30_000;
 
 pub(super) async fn run(host: &Gateway, session: &Session) {
     if !host.plan.scale.features.lifecycle {
@@ -95,16 +93,12 @@ pub async fn unexpired(session: &Session, time: &SimTime) -> Result<Option<Strin
     let is_held = |version: &VersionEntry| {
         version.record.object().is_some_and(|object| object.lock.legal_hold == Some(LegalHold::On))
     };
-    let is_in_future = |date: Timestamp| {
-        let is_unawaited = date > time.now().plus_millis(LEAD_AWAITED_MILLIS);
-        time.is_far_ahead(date) || (is_unawaited && date <= time.latest_believable())
-    };
     let versions = session.in_bucket(BUCKET).versions().await.map_err(|error| error.to_string())?;
     let left = versions.iter().zip(versions.iter().skip(1)).find(|(newer, version)| {
         !(version.latest
             || is_held(version)
             || is_retained(session, version, time)
-            || is_in_future(newer.record.last_modified))
+            || time.is_beyond_the_run(newer.record.last_modified))
     });
     Ok(left.map(|(_, version)| format!("{version:?} has not expired")))
 }

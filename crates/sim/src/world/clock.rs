@@ -47,6 +47,11 @@ impl SimTime {
         date > self.now().plus_millis(2 * 3_600_000)
     }
 
+    /// Whether a wrong clock explains a date that the final checks can't wait for.
+    pub fn is_beyond_the_run(&self, date: Timestamp) -> bool {
+        self.is_far_ahead(date) || (date > self.now().plus_millis(30_000) && date <= self.latest_believable())
+    }
+
     /// How much time has passed.
     pub fn elapsed(&self) -> Duration {
         // What a host sees within a step is finer; between the steps there is no host.

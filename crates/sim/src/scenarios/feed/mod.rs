@@ -152,7 +152,7 @@ impl Follower<'_> {
         let (session, (feed, _)) = (&self.session, self.turn(Duration::ZERO).await?);
         let idle = feed.readers.iter().find(|reader| reader.name == IDLE).expect("it was added");
         // A bucket that was written during a jump dates its changes in the future, and lag counts from there (`docs/clocks.md`).
-        if idle.unread_since.is_some_and(|date| time.is_far_ahead(date)) {
+        if idle.unread_since.is_some_and(|date| time.is_beyond_the_run(date)) {
             return Ok(None);
         }
         let position = idle.record.position;
