@@ -85,7 +85,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     let blobs = nothing_is_missing(reach, end).await?;
     if let Some(coding) = &end.scale.features.coding {
         stripes::rot_is_repaired(reach, &blobs, end.watch).await?;
-        stripes::run_ends(reach, &blobs, end.time).await?;
+        stripes::run_ends(reach, &blobs, end).await?;
         if coding.drains {
             stripes::drain_ends(reach, end.operator).await?;
             groups_settle().await?;

@@ -1,9 +1,8 @@
 //! When nothing fails any more, every blob that may be coded gets a complete stripe of the cluster's code, and drains end.
 
-use super::{PAUSE, REST_LIMIT, eventually, text};
+use super::{End, PAUSE, REST_LIMIT, eventually, text};
 use crate::scenarios::erasure::next_run_at;
 use crate::watch::Watch;
-use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
 use crate::world::operator::Operator;
 use esker_cluster::stripe::{layout_of, read_shard, stripe_of};
@@ -12,7 +11,7 @@ use esker_index::command::{CommandBody, SetErasure};
 use esker_index::query::{ErasureStatus, GetErasureStatus, ListStaged, ListStripes};
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::AdminRequest;
-use esker_types::{BlobId, GroupId, NodeId, NodeState, Timestamp};
+use esker_types::{BlobId, ErasureMode, GroupId, NodeId, NodeState, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -106,13 +105,19 @@ pub(super) async fn rot_is_repaired(
 pub(super) async fn run_ends(
     reach: &Reach,
     blobs: &BTreeMap<BlobId, u64>,
-    time: &SimTime,
+    End { time, scale, .. }: &End<'_>,
 ) -> Result<(), String> {
     let last = reach.views.latest().ok_or("the topology is unknown")?.erasure().settings.run_at;
     let run_at = Some(next_run_at(&reach.session, last));
     propose(reach, SetErasure { run_at, ..SetErasure::default() }.into()).await?;
     eventually(REST_LIMIT, 4 * PAUSE, async || {
-        let code = reach.views.refresh().await.map_err(text)?.code().ok_or("no code fits the nodes")?;
+        let view = reach.views.refresh().await.map_err(text)?;
+        // `auto` means replicas for three machines, unless each has several disks (erasure 2).
+        let may_replicate =
+            scale.features.disks_per_process > 1 && view.erasure().settings.mode == ErasureMode::Auto;
+        let Some(code) = view.code() else {
+            return Ok((!may_replicate).then(|| "no code fits the nodes".to_owned()));
+        };
         let rows = rows(reach).await?;
         let mut codes = blobs
             .iter()
