@@ -78,7 +78,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
         end.deliveries.compare(&reach.session, end.feeds)?;
     }
     if end.scale.features.mirror {
-        let differing = async || mirror::unmirrored(&reach.session).await.map_err(text);
+        let differing = async || mirror::unmirrored(&reach.session, end.watch).await.map_err(text);
         eventually(DELIVERY_LIMIT, 4 * PAUSE, differing).await?;
     }
     abort_uploads(reach).await?;

@@ -3,11 +3,13 @@
 //! One follows the clients' bucket, with all that happens there, and must equal it at the end. Another changes places with its
 //! source while both are written to: each list of either must be a state of one history, which has every acknowledged write.
 
+mod expired;
 pub(super) mod link;
 
 use super::CLIENT;
 use super::job_client::JobClient;
 use crate::clients::{self, Session, key};
+use crate::watch::Watch;
 use crate::world::gateway::{Gateway, PAUSE, await_level};
 use esker_client::api::mirrors::Mirror;
 use esker_index::command::{ReaderChange, SealBucket, TargetChange};
@@ -17,6 +19,7 @@ use esker_objects::feed::ReaderCaller;
 use esker_objects::targets::target_id;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, ObjectKey, Sequence};
+use expired::has_expired;
 use http::Method;
 use std::cell::Cell;
 use tokio::time::sleep;
@@ -67,6 +70,15 @@ async fn add(host: &Gateway, mirror: &Session, of: &str) {
     let own = loop {
         match api.mirror(Method::GET, "action=show").await {
             Ok(Mirror { open: true, reader, .. }) => break reader,
+            Ok(Mirror { reader, .. }) if has_expired(&host.plan.watch, mirror) => {
+                left.extend(reader);
+                let discarded = api.mirror(Method::POST, "action=discard").await;
+                host.note(format_args!(
+                    "{} has expired, and is discarded: {:?}",
+                    mirror.bucket,
+                    discarded.map(drop)
+                ));
+            }
             Err(error) if error.code == ErrorCode::NoSuchBucket => {
                 let added =
                     api.mirror(Method::POST, &format!("action=add&target={TARGET}&of={of}&keep=0")).await;
@@ -112,13 +124,10 @@ async fn change_places(host: &Gateway, session: &Session) {
         add(host, standby, PAIR[0]).await;
         is_open.set(true);
         sleep(5 * PAUSE).await;
-        let demote = format!("action=demote&target={TARGET}&of={}", PAIR[1]);
-        for (session, query) in [(primary, demote.as_str()), (standby, "action=promote")] {
-            let api = JobClient::new(host, session);
-            host.retry(async || api.mirror(Method::POST, query).await).await;
-        }
+        let is_promoted = hand_over(host, primary, standby).await;
         sleep(5 * PAUSE).await;
         is_over.set(true);
+        is_promoted
     };
     let (mut acknowledged, mut seen) = (Vec::new(), Vec::new());
     let traffic = async {
@@ -136,13 +145,19 @@ async fn change_places(host: &Gateway, session: &Session) {
             sleep(2 * PAUSE).await;
         }
     };
-    tokio::join!(handover, traffic);
+    let (is_promoted, ()) = tokio::join!(handover, traffic);
 
-    let last = host.retry(async || versions(standby).await).await;
+    let mut last = host.retry(async || versions(standby).await).await;
+    if is_promoted {
+        host.oracle.saw("mirror promoted");
+    } else {
+        // A promotion without an outcome may have taken effect, so either can be ahead.
+        last = std::cmp::max_by_key(last, host.retry(async || versions(primary).await).await, Vec::len);
+    }
     let values: Vec<_> =
         last.iter().filter_map(|(.., record)| record.object().map(clients::content::value_of)).collect();
     if let Some(lost) = acknowledged.iter().find(|value| !values.contains(value)) {
-        host.oracle.wrong(format!("{lost} was acknowledged, and the promoted mirror lacks it"));
+        host.oracle.wrong(format!("{lost} was acknowledged, and the handover has lost it"));
     }
     for state in seen {
         let newest = state.iter().map(|(_, sequence, _)| *sequence).max();
@@ -150,15 +165,32 @@ async fn change_places(host: &Gateway, session: &Session) {
             host.oracle.wrong(format!("{state:?} is no state of {last:?}"));
         }
     }
-    host.oracle.saw("mirror promoted");
+}
+
+/// Promotes a mirror as planned. Gives up, and returns false, if it has expired.
+async fn hand_over(host: &Gateway, primary: &Session, standby: &Session) -> bool {
+    let demote = format!("action=demote&target={TARGET}&of={}", PAIR[1]);
+    for (session, query) in [(primary, demote.as_str()), (standby, "action=promote")] {
+        let api = JobClient::new(host, session);
+        let attempt = async || match api.mirror(Method::POST, query).await {
+            Err(_) if has_expired(&host.plan.watch, standby) => Ok(false),
+            reply => reply.map(|_| true),
+        };
+        if !host.retry(attempt).await {
+            host.note(format_args!("{} has expired, and is not promoted", standby.bucket));
+            return false;
+        }
+    }
+    true
 }
 
 /// How a mirror differs from its source, or what it still has to release, if anything.
 ///
 /// # Errors
 /// A request failed.
-pub async fn unmirrored(session: &Session) -> Result<Option<String>, S3Error> {
-    for names in [[clients::BUCKET, BUCKET], [PAIR[1], PAIR[0]]] {
+pub async fn unmirrored(session: &Session, watch: &Watch) -> Result<Option<String>, S3Error> {
+    let pair = if has_expired(watch, &session.in_bucket(PAIR[1])) { PAIR } else { [PAIR[1], PAIR[0]] };
+    for names in [[clients::BUCKET, BUCKET], pair] {
         let [source, mirror] = &names.map(|name| session.in_bucket(name));
         let status = async |session: &Session| {
             let asked = session
@@ -167,9 +199,18 @@ pub async fn unmirrored(session: &Session) -> Result<Option<String>, S3Error> {
                 .await;
             asked.map(|(_, (status, _))| status)
         };
-        let (theirs, ours) = (versions(source).await?, versions(mirror).await?);
-        if theirs != ours {
-            return Ok(Some(format!("{:?} has {ours:?}, and its source {theirs:?}", status(mirror).await?)));
+        if has_expired(watch, mirror) {
+            if let Some(flaw) = expired::flaw(source, mirror).await? {
+                return Ok(Some(flaw));
+            }
+            session.oracle.saw("mirror expired");
+        } else {
+            let (theirs, ours) = (versions(source).await?, versions(mirror).await?);
+            if theirs != ours {
+                let status = status(mirror).await?;
+                return Ok(Some(format!("{status:?} has {ours:?}, and its source {theirs:?}")));
+            }
+            session.oracle.saw("bucket mirrored");
         }
         let (kept, uploads) = (status(source).await?.kept.count, mirror.open_uploads().await?);
         if kept > 0 || !uploads.is_empty() {
@@ -179,6 +220,5 @@ pub async fn unmirrored(session: &Session) -> Result<Option<String>, S3Error> {
             )));
         }
     }
-    session.oracle.saw("bucket mirrored");
     Ok(None)
 }
