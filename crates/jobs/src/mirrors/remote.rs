@@ -104,7 +104,7 @@ impl Remote {
     }
 
     fn explain(&self, error: &Error) -> S3Error {
-        let anew = "It can't continue. Promote it with --force, or add a new mirror under another name";
+        let anew = "It can't continue. Add a new mirror under another name, or promote this one with --force, without the source's later writes";
         let (source, code) = (source_name(&self.source), ErrorCode::InvalidRequest);
         let message = if error.is("HistoryDiverged") || error.is("NoSuchReader") {
             format!(
