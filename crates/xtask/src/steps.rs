@@ -215,8 +215,8 @@ fn documentation(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
 /// Simulated clusters in which things fail: a fixed number of seeds, so that the time does not depend on chance.
 fn simulation(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let (seeds, coverage) = match context.length {
-        // One round of all features, and a seed with the events of coding that the round misses.
-        Length::Short => ("0..14,35..36".to_owned(), "common"),
+        // One round of all features, a seed with the events of coding that the round misses, and one that upgrades further groups.
+        Length::Short => ("0..14,35..36,206..207".to_owned(), "common"),
         Length::Long => (format!("{:?}", part.seeds(5000)), "all"),
     };
     let mut simulator = Command::new(context.build()?.program("esker-sim")?);
