@@ -130,7 +130,8 @@ impl GroupClock {
     /// What must be committed before a command dated `date`. `witness` is a time that is known to be about right.
     pub fn due(self, date: Timestamp, reading: Timestamp, witness: Option<Timestamp>) -> Option<AdjustTime> {
         // A witness vouches for the clock, and not for a lead that is too short to be set back.
-        let leads = self.time > reading.plus_millis(GAIN_MILLIS_MAX) && !is_far_ahead(self.time, reading);
+        let leads =
+            self.time.max(date) > reading.plus_millis(GAIN_MILLIS_MAX) && !is_far_ahead(self.time, reading);
         if self.doubt(reading).is_some() && !leads && witness.is_some_and(|witness| agree(witness, reading)) {
             Some(AdjustTime::Confirm(reading))
         } else if self.is_jump_refuted_by(reading) {

@@ -294,6 +294,9 @@ fn confirming_the_clock_confirms_no_lead() {
     step(&mut group, HOUR);
     confirm(&mut group, real);
     assert_eq!(clock(&group).expiry_time(), real);
+    // The clock reaches the logged time of an idle group, while its leader's has gone on at half speed.
+    let (reading, date) = (real.plus_millis(HOUR), real.plus_millis(HOUR + HOUR / 2));
+    assert_eq!(clock(&group).due(date, reading, Some(reading)), None);
 }
 
 #[test]
