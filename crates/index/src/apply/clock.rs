@@ -1,6 +1,6 @@
 //! Correcting a group's time, and protecting its data until then.
 
-use super::{Applied, Context, apply_until, done, holds, mirrors, stripes};
+use super::{Applied, Context, apply_until, batch, done, holds, mirrors, stripes};
 use crate::command::{AdjustTime, Command};
 use crate::keys;
 use crate::outcome::Refusal;
@@ -19,6 +19,7 @@ pub(crate) fn adjust(context: &mut Context<'_>, adjustment: AdjustTime) -> Appli
         context.rows.delete(keys::report(ReportSource::Walk));
         holds::shorten(context)?;
         stripes::shorten_bans(context)?;
+        batch::redate_windows(context)?;
         mirrors::retract_horizons(context)?;
     }
     done()
