@@ -12,7 +12,7 @@ use esker_index::query::{ErasureStatus, GetErasureStatus, ListStaged, ListStripe
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::AdminRequest;
 use esker_types::{BlobId, ErasureMode, GroupId, NodeId, NodeState, Timestamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// More stripes than any simulation makes.
@@ -113,8 +113,11 @@ pub(super) async fn run_ends(
     eventually(REST_LIMIT, 4 * PAUSE, async || {
         let view = reach.views.refresh().await.map_err(text)?;
         // `auto` means replicas for three machines, unless each has several disks (erasure 2).
-        let may_replicate =
-            scale.features.disks_per_process > 1 && view.erasure().settings.mode == ErasureMode::Auto;
+        let present = view.nodes().iter().filter(|(node, _)| view.present(*node).is_some());
+        let hosts: BTreeSet<&String> = present.map(|(_, record)| &record.info.host).collect();
+        let may_replicate = scale.features.disks_per_process > 1
+            && hosts.len() == 3
+            && view.erasure().settings.mode == ErasureMode::Auto;
         let Some(code) = view.code() else {
             return Ok((!may_replicate).then(|| "no code fits the nodes".to_owned()));
         };
