@@ -179,6 +179,8 @@ async fn a_backlog_that_outlasts_the_interval_leaves_the_others_their_turn() {
 async fn a_reader_is_reported_once_when_it_lags_and_once_when_it_expires() {
     let (reader, writer) = pipe().unwrap();
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(writer)).finish();
+    // With a single dispatcher, tracing disables an event for good if another test's thread is the first to reach it.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::default());
     let logging = tracing::subscriber::set_default(subscriber);
     let mut world = World::new(HOUR).await;
     world.follow(1, 1).await;
