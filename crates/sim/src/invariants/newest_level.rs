@@ -15,12 +15,6 @@ use esker_types::{BucketId, FormatLevel, GroupId, Moment, VersionId};
 /// # Errors
 /// What does not hold.
 pub(super) fn check(cluster: &Cluster) -> Result<(), String> {
-    let directory =
-        MachineRows::newest(&cluster.machines, GroupId::DIRECTORY).ok_or("no machine has rows")?;
-    // Nobody upgrades a restored store that was saved at an older level.
-    if cluster.scale.is_restored && esker_index::level(&directory).is_ok_and(|it| it < FormatLevel::NEWEST) {
-        return Ok(());
-    }
     MachineRows::groups(&cluster.machines).into_iter().try_for_each(|group| level(cluster, group))?;
     let (bucket, rows) = MachineRows::of_bucket(&cluster.machines, BUCKET)?.ok_or("the bucket is gone")?;
     let versions = rows.versions(bucket)?.ok_or("the bucket is gone from its group")?;
