@@ -9,8 +9,8 @@ use crate::records::{
     Record as _,
 };
 use crate::rows::RowsError;
+use crate::store::jobs::batch_failures;
 use crate::store::load;
-use crate::store::{jobs::batch_failures, records_under};
 use esker_types::{GroupId, Timestamp};
 use std::ops::ControlFlow;
 
@@ -104,17 +104,6 @@ fn is_valid(context: &Context<'_>, window: BatchWindow) -> bool {
     let clock = context.group.clock();
     let now = clock.expiry_time().plus_millis(EXPIRY_LAG_MILLIS).min(clock.time);
     window.is_valid(now)
-}
-
-/// Dates no window later than the group's time, after that was set back.
-pub(super) fn redate_windows(context: &mut Context<'_>) -> Result<(), RowsError> {
-    let at = context.time();
-    let windows: Vec<(Vec<u8>, BatchWindow)> =
-        records_under(context.rows, RowKind::BatchWindow.tag(), |row| Some(row.to_vec()))?;
-    for (row, window) in windows.into_iter().filter(|(_, window)| window.at > at) {
-        context.save(row, &BatchWindow { at, ..window });
-    }
-    Ok(())
 }
 
 /// Removes the old windows among those that follow a new one. Job ids are random, so each gets its turn.

@@ -1,11 +1,12 @@
 //! Correcting a group's time, and protecting its data until then.
 
-use super::{Applied, Context, apply_until, batch, done, holds, mirrors, stripes};
-use crate::command::{AdjustTime, Command};
-use crate::keys;
+use super::{Applied, Context, apply_until, done};
+use crate::command::{AdjustTime, BanShards, Command, HoldGarbage};
+use crate::keys::{self, RowKind};
 use crate::outcome::Refusal;
-use crate::records::ReportSource;
+use crate::records::{BatchWindow, GarbageHold, MirrorRecord, Record, ReportSource, ShardBan};
 use crate::rows::{Overlay, ReadRows, RowsError};
+use crate::store::records_under;
 use esker_types::{GroupId, Timestamp};
 
 pub(crate) fn adjust(context: &mut Context<'_>, adjustment: AdjustTime) -> Applied {
@@ -17,12 +18,42 @@ pub(crate) fn adjust(context: &mut Context<'_>, adjustment: AdjustTime) -> Appli
         context.group.outcomes_from = context.group.outcomes_from.min(now);
         context.group.completed_from = context.group.completed_from.min(now);
         context.rows.delete(keys::report(ReportSource::Walk));
-        holds::shorten(context)?;
-        stripes::shorten_bans(context)?;
-        batch::redate_windows(context)?;
-        mirrors::retract_horizons(context)?;
+        rewrite(context, RowKind::GarbageHold, |hold: GarbageHold| {
+            let until = now.plus_millis(HoldGarbage::LIFETIME_MILLIS);
+            (hold.until > until).then_some(GarbageHold { until, ..hold })
+        })?;
+        rewrite(context, RowKind::ShardBan, |ban: ShardBan| {
+            let until = now.plus_millis(BanShards::LIFETIME_MILLIS);
+            (ban.until > until).then_some(ShardBan { until })
+        })?;
+        // A window would outlive its job, and hide the tasks of a new one with the same id.
+        rewrite(context, RowKind::BatchWindow, |window: BatchWindow| {
+            (window.at > now).then_some(BatchWindow { at: now, ..window })
+        })?;
+        // A horizon would refuse the source's next changes.
+        rewrite(context, RowKind::Mirror, |mut mirror: MirrorRecord| {
+            let link = mirror.link.as_mut().filter(|link| link.horizon > now)?;
+            // Not `now`: the source may have been corrected and written to earlier.
+            link.horizon = Timestamp(0);
+            Some(mirror)
+        })?;
     }
     done()
+}
+
+/// Reads all rows of a kind, and replaces those for which `change` returns a record.
+fn rewrite<T: Record>(
+    context: &mut Context<'_>,
+    kind: RowKind,
+    change: impl Fn(T) -> Option<T>,
+) -> Result<(), RowsError> {
+    let records: Vec<(Vec<u8>, T)> = records_under(context.rows, kind.tag(), |row| Some(row.to_vec()))?;
+    for (row, record) in records {
+        if let Some(changed) = change(record) {
+            context.save(row, &changed);
+        }
+    }
+    Ok(())
 }
 
 /// Whether a command depends on a group's time being ahead of the clock.

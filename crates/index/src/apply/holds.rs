@@ -9,7 +9,6 @@ use crate::command::HoldGarbage;
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::GarbageHold;
-use crate::rows::RowsError;
 use crate::store::data::garbage_holds;
 use crate::store::load;
 
@@ -39,13 +38,4 @@ pub(crate) fn renew(context: &mut Context<'_>, holder: u64) -> Applied {
 pub(crate) fn release(context: &mut Context<'_>, holder: u64) -> Applied {
     context.rows.delete(keys::garbage_hold(holder));
     done()
-}
-
-/// Limits every hold to one lifetime from now, after the group's time was set back.
-pub(super) fn shorten(context: &mut Context<'_>) -> Result<(), RowsError> {
-    let latest = context.time().plus_millis(HoldGarbage::LIFETIME_MILLIS);
-    for (row, hold) in garbage_holds(context.rows)? {
-        context.save(row, &GarbageHold { until: hold.until.min(latest), ..hold });
-    }
-    Ok(())
 }

@@ -11,7 +11,7 @@ use crate::records::{
     DataRecord, ManifestBody, ManifestRecord, NodeRecord, ShardBan, ShardRef, StripeRecord, Tally,
 };
 use crate::rows::{ReadRows, RowsError};
-use crate::store::{erasure, load, records_under, rows_under, stripes_from};
+use crate::store::{erasure, load, rows_under, stripes_from};
 use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeId, NodeRole};
 
 /// What a check gives: nothing, a refusal, or rows that can't be read.
@@ -113,17 +113,6 @@ pub(crate) fn ban(context: &mut Context<'_>, node: NodeId) -> Applied {
     let until = context.time().plus_millis(BanShards::LIFETIME_MILLIS);
     context.save(keys::shard_ban(node), &ShardBan { until });
     done()
-}
-
-/// Limits every ban to one lifetime from now, after the group's time was set back.
-pub(super) fn shorten_bans(context: &mut Context<'_>) -> Result<(), RowsError> {
-    let until = context.time().plus_millis(BanShards::LIFETIME_MILLIS);
-    let bans: Vec<(Vec<u8>, ShardBan)> =
-        records_under(context.rows, RowKind::ShardBan.tag(), |row| Some(row.to_vec()))?;
-    for (row, _) in bans.into_iter().filter(|(_, ban)| ban.until > until) {
-        context.save(row, &ShardBan { until });
-    }
-    Ok(())
 }
 
 /// Writes and counts a stripe, and holds its `added` shards. The row that it replaces must be uncounted already.

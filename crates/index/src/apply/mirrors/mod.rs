@@ -60,19 +60,6 @@ impl Mirror {
     }
 }
 
-/// Forgets the horizons that are in the future after the group's time was set back. They would refuse the sources' next changes.
-pub(super) fn retract_horizons(context: &mut Context<'_>) -> Result<(), RowsError> {
-    let now = context.time();
-    for (id, mut record) in mirrors::all(context.rows)? {
-        if let Some(link) = record.link.as_mut().filter(|link| link.horizon > now) {
-            // Not `now`: the source may have been corrected and written to earlier.
-            link.horizon = Timestamp(0);
-            context.save(keys::mirror(id), &record);
-        }
-    }
-    Ok(())
-}
-
 /// Whether a source may have given this date by now (changes 18).
 fn is_due(context: &Context<'_>, date: Timestamp) -> bool {
     date <= context.time().plus_millis(AdvanceMirror::AHEAD_MILLIS_MAX)
