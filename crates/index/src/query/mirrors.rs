@@ -160,10 +160,16 @@ impl QuerySpec for GetSourceHead {
             history_days: history(rows, id)?.days,
             ancestors: [vec![id], forked.unwrap_or_default(), ancestors].concat(),
         };
+        let handover = link.as_ref().filter(|link| link.successor.as_ref() == Some(&self.reader));
+        let horizon = match handover {
+            // The successor dates its changes after the last one anyway, whose date may be from a jump of the clock.
+            Some(link) => link.horizon,
+            None => mirrors::horizon(rows, (id, &bucket))?,
+        };
         Ok(Some(Ok(Box::new(SourceHead {
             state,
-            horizon: mirrors::horizon(rows, (id, &bucket))?,
-            has_handed_over: link.as_ref().is_some_and(|link| link.successor.as_ref() == Some(&self.reader)),
+            horizon,
+            has_handed_over: handover.is_some(),
             own_reader: link.map(|link| link.source.reader),
             settings_count: bucket.settings,
             settings,

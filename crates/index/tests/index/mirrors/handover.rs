@@ -1,10 +1,10 @@
 //! A source and its mirror change places (changes 25).
 
-use super::{DAY_SECONDS, assert_equal, stored, versioned};
+use super::{DAY_MILLIS, DAY_SECONDS, assert_equal, stored, versioned};
 use crate::support::import::listed;
 use crate::support::mirrors::{Pair, READER, attach, claim, forced, head, source, steer};
 use crate::support::requests::BUCKET;
-use esker_index::command::{CommandBody, Handover, MirrorChange};
+use esker_index::command::{AdjustTime, CommandBody, Handover, MirrorChange};
 use esker_index::outcome::Refusal;
 use esker_index::query::{PositionError, ReadForMirror};
 
@@ -41,6 +41,27 @@ fn a_mirror_opens_only_with_the_last_change_of_its_source_which_then_follows_it(
     pair.catch_up();
     let shown = |group| listed(group).into_iter().map(|it| (it.key, it.record.id, it.record.last_modified));
     assert!(shown(&pair.mirror).eq(shown(&pair.source)) && shown(&pair.mirror).count() == 3);
+}
+
+#[test]
+fn a_handover_that_began_during_a_jump_of_both_clocks_ends_after_their_correction() {
+    let mut pair = Pair::following(versioned(&["a"]), 0);
+    let real = pair.mirror.now;
+    pair.wait(3 * DAY_MILLIS);
+    pair.write([stored("b", 2)]);
+    pair.catch_up();
+    attach(&mut pair.mirror, BACK);
+    pair.write([demote(READER)]);
+    for group in [&mut pair.source, &mut pair.mirror] {
+        group.run(AdjustTime::Confirm(real).into()).expect("the time is set back");
+        group.now = real.plus_millis(600_000);
+    }
+
+    let last = head(&pair.source, READER);
+    let handover = Some(Handover { position: last.state.position, horizon: last.horizon });
+    pair.mirror.run(steer(MirrorChange::Promote { handover, settings: Vec::new() })).expect("it is promoted");
+    pair.mirror.run(stored("c", 3)).expect("it takes writes");
+    assert!(head(&pair.mirror, BACK).state.date > last.state.date);
 }
 
 // changes 3
