@@ -127,11 +127,17 @@ impl GroupClock {
         GroupClock { time, history: self.history.map(|history| ClockHistory { jump, ..history }) }
     }
 
+    /// The seconds by which the group is ahead of the clock at `date`, if that is too long to confirm and too short to set back.
+    pub fn short_lead(self, date: Timestamp, reading: Timestamp) -> Option<u64> {
+        let time = self.time.max(date);
+        (time > reading.plus_millis(GAIN_MILLIS_MAX) && !is_far_ahead(self.time, reading))
+            .then(|| time.seconds() - reading.seconds())
+    }
+
     /// What must be committed before a command dated `date`. `witness` is a time that is known to be about right.
     pub fn due(self, date: Timestamp, reading: Timestamp, witness: Option<Timestamp>) -> Option<AdjustTime> {
         // A witness vouches for the clock, and not for a lead that is too short to be set back.
-        let leads =
-            self.time.max(date) > reading.plus_millis(GAIN_MILLIS_MAX) && !is_far_ahead(self.time, reading);
+        let leads = self.short_lead(date, reading).is_some();
         if self.doubt(reading).is_some() && !leads && witness.is_some_and(|witness| agree(witness, reading)) {
             Some(AdjustTime::Confirm(reading))
         } else if self.is_jump_refuted_by(reading) {

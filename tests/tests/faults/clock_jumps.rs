@@ -237,6 +237,17 @@ fn status_reports_what_a_corrected_clock_leaves_behind() {
 }
 
 #[test]
+fn a_confirmation_says_how_long_a_lead_delays_it() {
+    let mut store = Store::alone(options(0));
+    let now = store.time_in(0);
+    store.restart(Duration::HOUR);
+    store.expect(200, &put("/plain/new", "x"));
+    store.restart_with(Duration::ZERO, &["--confirm-time", &now]);
+    let warning = store.cluster.node(0).await_line("--confirm-time has no effect yet", PATIENCE);
+    assert!(warning.contains("The clock catches up in 1"), "{warning}");
+}
+
+#[test]
 fn only_the_expected_downtime_needs_no_confirmation() {
     let mut store = Store::alone(options(0).args(&["--expected-downtime", "8d"]));
     store.restart(Duration::days(7));

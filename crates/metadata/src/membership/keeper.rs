@@ -28,7 +28,7 @@ const ROUNDS_PER_READING: u8 = 3;
 /// Keeps the members of a group in step with the topology, whose rows are in `directory`. Ends with the group.
 pub(crate) async fn keep(group: Weak<Group>, directory: Weak<Group>, interval: Duration) {
     let (mut known, mut lead) = (Listing::default(), Lead::default());
-    let (mut clock, mut doubt) = (OwnClock::Right, None);
+    let (mut clock, mut doubt, mut has_warned) = (OwnClock::Right, None, false);
     for round in (0..ROUNDS_PER_READING).cycle() {
         tokio::time::sleep(interval).await;
         let (Some(group), Some(directory)) = (group.upgrade(), directory.upgrade()) else { return };
@@ -37,6 +37,7 @@ pub(crate) async fn keep(group: Weak<Group>, directory: Weak<Group>, interval: D
             show_rows(&group).await;
         }
         group.keep_time(&directory, &mut doubt).await;
+        has_warned = has_warned || group.warn_of_delayed_confirmation();
         let keeper = Keeper { group, directory };
         if let Err(error) = keeper.round(&mut known, &mut clock, &mut lead).await {
             tracing::debug!(group = keeper.group.id().0, %error, "the members could not be checked; trying again later");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use esker_env::Clock as _;
 use esker_index::DryRun;
-use esker_index::clock::ClockDoubt;
+use esker_index::clock::{ClockDoubt, agree};
 use esker_index::command::{AdjustTime, Command};
 use esker_index::outcome::Outcome;
 use esker_rpc::MetadataError;
@@ -48,6 +48,24 @@ impl Group {
             }
             _ => self.settings().confirmed_time,
         }
+    }
+
+    /// Warns if a lead of the store's time keeps the operator's confirmation from taking effect. Returns whether it did.
+    pub(crate) fn warn_of_delayed_confirmation(&self) -> bool {
+        let Some(confirmed) = self.settings().confirmed_time else { return false };
+        // Only a leader knows how far the time has gone on since the last command.
+        if self.id() != GroupId::DIRECTORY || self.leader().is_none() {
+            return false;
+        }
+        let (now, reading) = (self.time().now(), self.time().local_now());
+        let lead = self.rows().clock().short_lead(now, reading).filter(|_| agree(confirmed, reading));
+        let Some(minutes) = lead.map(|seconds| seconds / 60) else { return false };
+        tracing::warn!(
+            "--confirm-time has no effect yet: the store's time is {minutes} minutes ahead of the clock, which is too little to \
+             set it back. The clock catches up in {} minutes. If `esker admin status` then asks for a confirmation, repeat it",
+            2 * minutes
+        );
+        true
     }
 
     /// One round of upkeep. `logged` is the doubt of the last round.
