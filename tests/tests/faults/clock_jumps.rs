@@ -222,7 +222,10 @@ fn a_clock_in_the_past_revives_no_presigned_url_and_one_in_the_future_ends_none_
 #[test]
 fn status_reports_what_a_corrected_clock_leaves_behind() {
     let mut store = Store::alone(options(0));
-    let cases = [(TWO_YEARS, "in the future: plain. "), (Duration::HOUR, "minutes ahead of the clock")];
+    let cases = [
+        (TWO_YEARS, "in the future: plain. Their feed readers"),
+        (Duration::HOUR, "minutes ahead of the clock"),
+    ];
     for (offset, warning) in cases {
         let status =
             |store: &Store| esker_aws(store.cluster.node(0), &["admin", "status", "--json"]).success();
