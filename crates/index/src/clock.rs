@@ -242,6 +242,11 @@ impl GroupClock {
         self.set_back().filter(|_| date > self.time).map_or(date, |leap| leap.to)
     }
 
+    /// The time that the latest correction abandoned, if there was one.
+    pub fn set_back_from(self) -> Option<Timestamp> {
+        self.set_back().map(|leap| leap.from)
+    }
+
     pub(crate) fn was_set_back(self) -> bool {
         self.set_back().is_some()
     }

@@ -121,7 +121,8 @@ impl GroupTime {
             Trust::Ahead { .. } | Trust::Unknown => return None,
         }
         let (own, monotonic) = (self.clock.now(), self.clock.monotonic());
-        let time = own.max(self.floor.rise(self.rows.clock().time, monotonic));
+        let logged = self.rows.clock();
+        let time = own.max(self.floor.rise(logged.time, logged.set_back_from(), monotonic));
         let time_of_day = if differ(time, own) { self.samples.upper_median(own, monotonic) } else { time };
         let reading = Reading { time, ahead_micros: time.0.saturating_sub(time_of_day.0) };
         self.follow(reading);
