@@ -34,7 +34,9 @@ impl LeaderJob for UsageHistory {
             let (now, day_micros) = (self.proposer.now(), self.calendar.day_micros());
             // A new leader waits an hour: it has more urgent work, and the one before it has probably taken today's samples.
             let due = *self.due.get_or_insert(Timestamp(now.0 + day_micros / 24));
-            if now < due || self.proposer.level(self.group) < FormatLevel::Four {
+            // A round that is over a day away was planned before the time was set back.
+            let is_early = now < due && due.0 <= now.0 + day_micros;
+            if is_early || self.proposer.level(self.group) < FormatLevel::Four {
                 return Ok(());
             }
             let day = Timestamp(now.0 - now.0 % day_micros);
