@@ -19,17 +19,16 @@ pub(super) async fn wrong_time(
 ) -> Result<Option<String>, Unanswered> {
     let logged = in_time(metadata.logged_clock(GroupId::DIRECTORY)).await?;
     let (store, reading) = (logged.advanced(clock.now()), clock.local_now());
-    if let Some(doubt) = store.doubt(reading) {
-        return Ok(Some(doubt.to_string()));
-    }
-    let lead = store.time.seconds().saturating_sub(reading.seconds()) / 60;
-    Ok((lead >= LEAD_MINUTES_MIN).then(|| {
+    // A lead comes first: it is what fails requests, and the clock can't be confirmed until it is over.
+    let lead = store.short_lead(store.time, reading).map(|seconds| seconds / 60);
+    let lead = lead.filter(|minutes| *minutes >= LEAD_MINUTES_MIN).map(|lead| {
         format!(
             "the store's time is {lead} minutes ahead of the clock, so new sessions and presigned URLs expire that much \
              early, and aws s3 sync may skip changed files. If the clock is wrong, correct it. Otherwise it catches up in {} minutes",
             2 * lead
         )
-    }))
+    });
+    Ok(lead.or_else(|| store.doubt(reading).map(|doubt| doubt.to_string())))
 }
 
 pub(super) async fn future_buckets(
