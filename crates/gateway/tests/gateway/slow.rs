@@ -3,41 +3,13 @@
 use crate::bytes;
 use crate::support::{FakeStorage, World};
 use esker_index::command::{CommandBody, DataCommand};
-use std::io;
-use std::sync::{Arc, Mutex};
+use esker_rpc::testing::Log;
+use std::sync::Arc;
 use std::time::Duration;
-use tracing::subscriber::DefaultGuard;
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const LIMIT: Duration = Duration::from_secs(3);
-
-/// What is logged on this thread, where all tasks of such a test run.
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl Log {
-    fn start() -> (Log, DefaultGuard) {
-        let log = Log::default();
-        let writer = log.clone();
-        let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone());
-        (log, tracing::subscriber::set_default(subscriber.finish()))
-    }
-
-    fn slow(&self) -> Vec<String> {
-        let text = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
-        text.lines().filter(|line| line.contains("a request was slow")).map(str::to_owned).collect()
-    }
-}
-
-impl io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
+const SLOW: &str = "a request was slow";
 
 async fn world(storage: Arc<FakeStorage>) -> World {
     let world = World::with(storage, |settings| settings.slow_after = Some(LIMIT)).await;
@@ -47,7 +19,7 @@ async fn world(storage: Arc<FakeStorage>) -> World {
 
 #[tokio::test]
 async fn a_request_that_waits_for_storage_is_told_with_its_stages_and_its_trace() {
-    let (log, _guard) = Log::start();
+    let log = Log::start();
     let storage = FakeStorage::gated();
     let world = world(Arc::clone(&storage)).await;
     let parent = format!("00-{TRACE}-00f067aa0ba902b7-00");
@@ -59,7 +31,7 @@ async fn a_request_that_waits_for_storage_is_told_with_its_stages_and_its_trace(
     storage.open_gate();
     put.await.unwrap().expect(200);
 
-    let slow = log.slow();
+    let slow = log.lines_with(SLOW);
     assert_eq!(slow.len(), 1, "{slow:?}");
     for part in [
         " WARN ",
@@ -79,7 +51,7 @@ async fn a_request_that_waits_for_storage_is_told_with_its_stages_and_its_trace(
 
 #[tokio::test]
 async fn a_client_that_takes_its_time_is_not() {
-    let (log, _guard) = Log::start();
+    let log = Log::start();
     let world = world(FakeStorage::new()).await;
     let put = world.put("/photos/cat", bytes(100_000)).header("expect", "100-continue");
     let mut connection = world.connect().await;
@@ -89,13 +61,13 @@ async fn a_client_that_takes_its_time_is_not() {
     world.clock.advance(LIMIT * 20);
     connection.write(&bytes(100_000)).await;
     connection.reply(false).await.unwrap().expect(200);
-    assert_eq!(log.slow(), [""; 0]);
+    assert_eq!(log.lines_with(SLOW), [""; 0]);
 }
 
 // changes 4
 #[tokio::test]
 async fn a_long_poll_is_not_slow() {
-    let (log, _guard) = Log::start();
+    let log = Log::start();
     let world = world(FakeStorage::new()).await;
     world.metadata.raise_level();
     world.request("POST", "/photos?esker-readers=&action=lease").send().await.expect(200);
@@ -104,12 +76,12 @@ async fn a_long_poll_is_not_slow() {
     world.clock.advance(LIMIT * 10);
     world.put("/photos/cat", "x").send().await.expect(200);
     assert!(poll.await.unwrap().expect(200).text().contains("cat"));
-    assert_eq!(log.slow(), [""; 0]);
+    assert_eq!(log.lines_with(SLOW), [""; 0]);
 }
 
 #[tokio::test]
 async fn a_client_that_gives_up_leaves_word_of_what_it_waited_for() {
-    let (log, _guard) = Log::start();
+    let log = Log::start();
     let storage = FakeStorage::gated();
     let world = world(Arc::clone(&storage)).await;
     let put = tokio::spawn(world.put("/photos/cat", bytes(100_000)).send());
@@ -118,7 +90,7 @@ async fn a_client_that_gives_up_leaves_word_of_what_it_waited_for() {
     put.abort();
     // The gateway has noticed when it gives up what it stored.
     world.metadata.until(|body| matches!(body, CommandBody::Data(DataCommand::Discard(_)))).await;
-    let slow = log.slow();
+    let slow = log.lines_with(SLOW);
     assert!(slow.len() == 1 && slow[0].contains("the client went away"), "{slow:?}");
     assert!(slow[0].contains("store=6.0"), "{slow:?}");
 }

@@ -7,10 +7,9 @@ use esker_index::command::{
     AdjustTime, ChangeReader, CommandBody, PutNotifications, PutVersioning, RaiseLevel, ReaderChange,
 };
 use esker_index::restore::{Suspended, suspend};
-use esker_rpc::testing::{MemoryMetadata, sample};
+use esker_rpc::testing::{Log, MemoryMetadata, sample};
 use esker_types::VersioningState;
-use std::io::{pipe, read_to_string};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const GROUP: GroupId = GroupId::DIRECTORY;
 const HOUR: Duration = Duration::from_secs(3600);
@@ -177,11 +176,7 @@ async fn a_backlog_that_outlasts_the_interval_leaves_the_others_their_turn() {
 // changes 2
 #[tokio::test]
 async fn a_reader_is_reported_once_when_it_lags_and_once_when_it_expires() {
-    let (reader, writer) = pipe().unwrap();
-    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(writer)).finish();
-    // With a single dispatcher, tracing disables an event for good if another test's thread is the first to reach it.
-    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::default());
-    let logging = tracing::subscriber::set_default(subscriber);
+    let log = Log::start();
     let mut world = World::new(HOUR).await;
     world.follow(1, 1).await;
     world.follow(2, 0).await;
@@ -195,8 +190,7 @@ async fn a_reader_is_reported_once_when_it_lags_and_once_when_it_expires() {
     world.job.stand_by();
     assert_eq!(world.shown(), [0; 3], "only the leader shows readers");
 
-    drop(logging);
-    let log = read_to_string(reader).unwrap();
+    let log = log.text();
     let lines: Vec<_> = log.lines().filter(|line| line.contains("bucket=bucket-1 reader=indexer")).collect();
     assert!(
         matches!(lines[..], [first, last] if first.contains("past half") && last.contains("expired")),

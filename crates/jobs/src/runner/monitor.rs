@@ -78,23 +78,19 @@ impl Drop for Running {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::{pipe, read_to_string};
-    use std::sync::Mutex;
+    use esker_rpc::testing::Log;
 
     #[test]
     fn a_failure_is_logged_when_it_begins_and_when_it_ends() {
-        let (reader, writer) = pipe().unwrap();
-        let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(writer)).finish();
-        tracing::subscriber::with_default(subscriber, || {
-            let mut monitor = Monitor::new("kind", "job".to_owned());
-            for failure in [None, Some("a"), Some("a"), Some("b"), None, None, Some("b")] {
-                match failure {
-                    None => monitor.succeeded(),
-                    Some(error) => monitor.failed(error.to_owned()),
-                }
+        let log = Log::start();
+        let mut monitor = Monitor::new("kind", "job".to_owned());
+        for failure in [None, Some("a"), Some("a"), Some("b"), None, None, Some("b")] {
+            match failure {
+                None => monitor.succeeded(),
+                Some(error) => monitor.failed(error.to_owned()),
             }
-        });
-        let log = read_to_string(reader).unwrap();
+        }
+        let log = log.text();
         let errors: Vec<_> =
             log.lines().map(|line| line.split_once("error=").map(|(_, error)| error)).collect();
         assert_eq!(errors, [Some(r#""a""#), Some(r#""b""#), None, Some(r#""b""#)], "{log}");

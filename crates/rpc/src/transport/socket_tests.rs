@@ -1,12 +1,11 @@
 //! The transport over real sockets: who gets through, and that the server goes on after those who do not.
 
 use crate::grpc::{RemoteControl, with_control};
-use crate::testing::{ScriptedControl, TestNode, identity, network, sample};
+use crate::testing::{Log, ScriptedControl, TestNode, identity, network, sample};
 use crate::transport::{ClusterSecret, Guard, Identity, Listener, Plane, Purpose, Routes, serve};
 use crate::{Control as _, ControlError, Hello};
 use esker_types::NodeId;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
@@ -225,36 +224,12 @@ fn each_plane_is_served_on_the_runtime_that_asks_for_its_connections() {
     raft.shutdown_background();
 }
 
-/// Counts warnings.
-#[derive(Clone, Default)]
-struct Warnings(Arc<AtomicUsize>);
-
-impl tracing::Subscriber for Warnings {
-    fn enabled(&self, metadata: &tracing::Metadata<'_>) -> bool {
-        metadata.target().starts_with("esker_rpc") && *metadata.level() == tracing::Level::WARN
-    }
-
-    fn new_span(&self, _: &tracing::span::Attributes<'_>) -> tracing::span::Id {
-        tracing::span::Id::from_u64(1)
-    }
-
-    fn event(&self, _: &tracing::Event<'_>) {
-        self.0.fetch_add(1, Ordering::Relaxed);
-    }
-
-    fn record(&self, _: &tracing::span::Id, _: &tracing::span::Record<'_>) {}
-    fn record_follows_from(&self, _: &tracing::span::Id, _: &tracing::span::Id) {}
-    fn enter(&self, _: &tracing::span::Id) {}
-    fn exit(&self, _: &tracing::span::Id) {}
-}
-
 #[tokio::test]
 async fn refusals_are_logged_once_for_each_source() {
-    let warnings = Warnings::default();
     // The runtime of this test has one thread, which serves too.
-    let _logged = tracing::subscriber::set_default(warnings.clone());
+    let log = Log::start();
     let server = server(identity(SERVER.0, 7)).await;
-    let logged = || warnings.0.load(Ordering::Relaxed);
+    let logged = || log.lines_with(" WARN ").iter().filter(|line| line.contains("esker_rpc")).count();
     for _ in 0..5 {
         assert!(ask(identity(1, 8), SERVER, &server).await.is_err());
     }

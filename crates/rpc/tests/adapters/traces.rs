@@ -4,7 +4,7 @@ use esker_env::SystemClock;
 use esker_index::outcome::{Outcome, Refusal};
 use esker_index::query::{Answer, GetGroupSummary, Query};
 use esker_rpc::grpc::{RemoteMetadata, with_metadata};
-use esker_rpc::testing::{TestNode, identity, network};
+use esker_rpc::testing::{Log, TestNode, identity, network};
 use esker_rpc::trace::{self, TraceParent};
 use esker_rpc::transport::Routes;
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
@@ -12,8 +12,6 @@ use esker_types::{FormatLevel, GroupId, NodeId};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 use tracing::{Instrument as _, Level, field};
-use tracing_subscriber::filter::LevelFilter;
-use tracing_subscriber::layer::SubscriberExt as _;
 
 /// Notes for whom it is asked.
 #[derive(Debug, Default)]
@@ -42,8 +40,7 @@ impl Metadata for Asked {
 #[tokio::test]
 async fn a_node_knows_for_which_request_it_is_asked_and_for_its_own_calls_none() {
     // All tasks of the test are on this thread.
-    let log = tracing_subscriber::registry().with(LevelFilter::INFO);
-    let _guard = tracing::subscriber::set_default(log);
+    let _log = Log::start();
     let asked = Arc::new(Asked::default());
     let routes = with_metadata(Routes::default(), asked.clone(), Arc::new(SystemClock::new()));
     let node = TestNode::start(identity(2, 7), routes).await;
