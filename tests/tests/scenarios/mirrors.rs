@@ -7,6 +7,7 @@ use e2e::digest::base64;
 use e2e::http::{metric, send};
 use e2e::payload::bytes;
 use e2e::program::{add_store, esker_aws, esker_aws_beside, run};
+use e2e::relay::Relay;
 use e2e::request::Request;
 use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::serves::Serves;
@@ -262,6 +263,37 @@ async fn the_reader_moves_while_a_page_is_still_being_fetched() {
     esker_aws(&mirror, &["job", "resume", &job]).success();
     await_mirror(&mirror, name, |it| it["behind"] != 0);
     await_unread(&source, name, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_that_has_lost_its_reader_releases_what_it_has_staged() {
+    const PART_BYTES: usize = 5 << 20;
+    let (source, mirror) = (Server::start(), Server::start_with(eager()));
+    let name = Bucket::create(&source, State::Enabled).await.name;
+    let created = send(&source, Request::new("POST", &format!("/{name}/key?uploads"))).expect_status(200);
+    let upload = format!("/{name}/key?uploadId={}", created.element("UploadId").expect("an id"));
+    let parts = [(1, PART_BYTES), (2, 400_000)].map(|(number, length)| {
+        let put = Request::new("PUT", &format!("{upload}&partNumber={number}")).body(bytes(number, length));
+        let stored = send(&source, put).expect_status(200);
+        let etag = stored.header("etag").expect("an ETag");
+        format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>")
+    });
+    let listed = format!("<CompleteMultipartUpload>{}</CompleteMultipartUpload>", parts.concat());
+    send(&source, Request::new("POST", &upload).body(listed)).expect_status(200);
+
+    let relay = Relay::to(source.s3());
+    add_store(&mirror, "main", &relay.endpoint());
+    // At this rate it fetches one part at a time, so only the first arrives.
+    relay.vanish_after(PART_BYTES + 30_000);
+    esker_aws(&mirror, &["mirror", "add", &format!("main/{name}"), "--rate", "2000KiB"]).success();
+    let failing = await_mirror(&mirror, &name, |it| it["state"] == "failing");
+    await_metric(&mirror, "esker_storage_blobs", 1);
+
+    let reader = failing["reader"].as_str().expect("it has a reader");
+    esker_aws(&source, &["reader", "remove", &name, reader, "--yes"]).success();
+    relay.reappear();
+    await_error(&mirror, &name, "the reader was removed");
+    await_metric(&mirror, "esker_storage_blobs", 0);
 }
 
 // changes 17

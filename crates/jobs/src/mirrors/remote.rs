@@ -29,11 +29,17 @@ const MESSAGE_BYTES_MAX: usize = 16 << 20;
 pub(crate) struct Remote {
     client: Client,
     source: MirrorSource,
+    is_dead_end: AtomicBool,
 }
 
 impl Remote {
     pub(super) fn new(client: Client, source: MirrorSource) -> Remote {
-        Remote { client: client.with_policy(POLICY), source }
+        Remote { client: client.with_policy(POLICY), source, is_dead_end: AtomicBool::new(false) }
+    }
+
+    /// Whether the source has answered that the mirror can't continue: it has expired or diverged, or lost its reader.
+    pub(super) fn is_dead_end(&self) -> bool {
+        self.is_dead_end.load(Ordering::Relaxed)
     }
 
     /// Asks a question whose answer is a message.
@@ -115,6 +121,7 @@ impl Remote {
         } else {
             return explain(&source, error);
         };
+        self.is_dead_end.store(true, Ordering::Relaxed);
         S3Error::message(code, message)
     }
 }

@@ -108,8 +108,20 @@ impl Worker {
             Err(error) if matches!(error.code, ErrorCode::OperationAborted | ErrorCode::NoSuchBucket) => {
                 Err(StepError::Superseded)
             }
+            // Only with its claim intact: a source also refuses the old position of a worker that was superseded.
+            Ok(_) if self.intake.as_ref().is_some_and(|(intake, _)| intake.remote.is_dead_end()) => {
+                // The next attempt repeats this.
+                let _ = self.release_staged().await;
+                Err(StepError::Transient(reason))
+            }
             _ => Err(StepError::Transient(reason)),
         }
+    }
+
+    /// Gives up the data of versions that will never be committed.
+    async fn release_staged(&self) -> Result<(), S3Error> {
+        let status = self.all.status(self.route).await?;
+        intake::filler(&self.all.objects, &status.name, self.route).abort_uploads().await
     }
 
     async fn take_page(&mut self, log: &Log) -> Result<(), S3Error> {
