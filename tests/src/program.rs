@@ -160,8 +160,14 @@ impl<'a> AwsCli<'a> {
 
 /// A command of the binary under test that reaches `server` as the `aws` command does.
 pub fn esker_aws(server: &impl Serves, args: &[&str]) -> Finished {
+    run(&mut esker_aws_command(server, args))
+}
+
+/// The command that [`esker_aws`] runs.
+pub fn esker_aws_command(server: &impl Serves, args: &[&str]) -> Command {
     let mut command = esker();
-    run(aws_environment(command.args(args), server))
+    aws_environment(command.args(args), server);
+    command
 }
 
 /// The same, with the profile `other` for root of a second server.

@@ -6,14 +6,16 @@ use e2e::bucket::{Bucket, State};
 use e2e::digest::base64;
 use e2e::http::{metric, send};
 use e2e::payload::bytes;
-use e2e::program::{add_store, esker_aws, esker_aws_beside, run};
+use e2e::program::{add_store, esker_aws, esker_aws_beside, esker_aws_command, run};
 use e2e::relay::Relay;
 use e2e::request::Request;
 use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::serves::Serves;
 use e2e::undo::{objects, send_all};
 use e2e::wait::eventually;
+use rustix::process::Signal;
 use serde_json::{Value, json};
+use std::process::Stdio;
 use std::time::Duration;
 
 #[track_caller]
@@ -52,9 +54,51 @@ fn await_warning(server: &Server, part: &str) {
     assert!(status.contains(part), "{status}");
 }
 
+/// Waits for a line of the log that has all these parts.
+#[track_caller]
+fn await_log(server: &Server, parts: &[&str]) {
+    let logged = eventually(parts[0], Duration::from_secs(60), || {
+        let log = server.logs();
+        if log.lines().any(|line| parts.iter().all(|part| line.contains(part))) { Ok(()) } else { Err(log) }
+    });
+    logged.unwrap_or_else(|why| panic!("{why}"));
+}
+
 fn add(mirror: &Server, source: &Server, bucket: &str) {
     add_store(mirror, "main", &source.endpoint());
     esker_aws(mirror, &["mirror", "add", &format!("main/{bucket}")]).success();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_addition_is_finished_or_says_what_it_may_have_left() {
+    let source = Server::start();
+    let mut mirror = Server::start_with(Options::default().args(&["--access-log"]));
+    let name = Bucket::create(&source, State::Enabled).await.name;
+    add_store(&mirror, "main", &source.endpoint());
+    // Returns the command once its server is waiting for the source.
+    let begin = |mirror: &Server, bucket: &str| {
+        source.signal(Signal::STOP);
+        let mut command = esker_aws_command(mirror, &["mirror", "add", &format!("main/{name}"), bucket]);
+        let child = command.stderr(Stdio::piped()).spawn().expect("it starts");
+        await_log(mirror, &["adding a mirror's reader", &format!("mirror.{bucket}.")]);
+        child
+    };
+
+    let mut killed = begin(&mirror, "first");
+    killed.kill().expect("it runs");
+    killed.wait().expect("it ends");
+    await_log(&mirror, &["the client went away", "ChangeMirror"]);
+    source.signal(Signal::CONT);
+    let added = eventually("the mirror", Duration::from_secs(60), || {
+        let shown = esker_aws(&mirror, &["mirror", "status", "first", "--json"]);
+        if shown.code == Some(0) { Ok(()) } else { Err(shown.stderr) }
+    });
+    added.unwrap_or_else(|why| panic!("{why}"));
+
+    let cut_off = begin(&mirror, "second");
+    mirror.kill9();
+    let told = String::from_utf8(cut_off.wait_with_output().expect("it ends").stderr).expect("text");
+    assert!(told.contains("mirror.second") && told.contains("esker reader remove"), "{told}");
 }
 
 // changes 6, 22

@@ -6,6 +6,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The kind of job that keeps a mirror up to date.
@@ -212,7 +214,7 @@ impl Client {
         self.mirror_call(Call::ListSources.request().query("target", target).timeout(TIMEOUT)).await
     }
 
-    /// Creates a bucket that mirrors the bucket `of` at a target.
+    /// Creates a bucket that mirrors the bucket `of` at a target. If the reply is lost, the error says what may be left.
     pub async fn add_mirror(
         &self,
         bucket: &str,
@@ -220,10 +222,25 @@ impl Client {
         of: &str,
         options: MirrorOptions,
     ) -> Result<Mirror, Error> {
-        self.mirror_call(
-            options.add_to(change(Call::AddMirror, bucket).query("target", target).query("of", of)),
-        )
-        .await
+        let doubt = Arc::new(AtomicBool::new(false));
+        let request = change(Call::AddMirror, bucket).query("target", target).query("of", of);
+        let mut added: Result<Mirror, Error> =
+            self.mirror_call(options.add_to(request).noting_doubt(doubt.clone())).await;
+        let text = match &mut added {
+            Err(Error::Unreachable { reason, .. }) => Some(reason),
+            // A load balancer's. The server's own errors name what they leave.
+            Err(Error::Refused(refusal)) if refusal.code.is_empty() => Some(&mut refusal.message),
+            _ => None,
+        };
+        if let Some(text) = text.filter(|_| doubt.load(Ordering::Relaxed)) {
+            *text = format!(
+                "{}. The mirror may have been added; see `esker mirror status`. If it does not appear, an empty bucket {bucket} \
+                 may be left here, and at {target}/{of} a reader that keeps removed versions. The server's log has the reader's \
+                 name, which begins with mirror.{bucket}; remove it there with `esker reader remove`.",
+                text.trim_end_matches('.')
+            );
+        }
+        added
     }
 
     /// Changes a mirror.

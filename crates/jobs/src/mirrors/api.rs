@@ -21,6 +21,7 @@ use esker_s3::request::query::Query;
 use esker_s3::request::view::SEPARATOR;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, VersioningState};
+use tracing::Instrument as _;
 
 /// The least limit of a rate, in bytes a second. Below it a source would take its mirror for stalled.
 const RATE_MIN: u64 = 64 << 10;
@@ -129,8 +130,23 @@ impl Mirrors {
             return Err(S3Error::invalid_argument("bucket", name.as_str(), message));
         }
         let creator = may_create(sender, name).await?;
-        let owner =
-            &objects.identities.latest().owner_name(creator.account().ok_or(ErrorCode::AccessDenied)?);
+        let owner = objects.identities.latest().owner_name(creator.account().ok_or(ErrorCode::AccessDenied)?);
+        // A client that goes away drops its request, which must not leave a reader or a bucket without their mirror.
+        let (all, name) = (self.clone(), name.clone());
+        let create = async move { all.create(&name, &owner, source, keep_seconds, rate).await };
+        objects.tasks.spawn(create.in_current_span()).await.map_err(|_| ErrorCode::InternalError)?
+    }
+
+    /// Adds the reader at the source, creates the bucket, and makes it a mirror.
+    async fn create(
+        &self,
+        name: &BucketName,
+        owner: &str,
+        source: MirrorSource,
+        keep_seconds: u32,
+        rate: Option<u64>,
+    ) -> Result<Mirror, S3Error> {
+        let objects = &*self.objects;
         let exists = || {
             let message = format!(
                 "The bucket {name} already exists. A mirror creates its own bucket, so choose another name."

@@ -50,6 +50,9 @@ impl Remote {
 
     /// Adds the reader of a new mirror. If that fails although the source may have added it, removes it again.
     pub(super) async fn attach(&self) -> Result<Box<SourceHead>, S3Error> {
+        // If this process dies before a row names the reader, nothing else here does.
+        let source = source_name(&self.source);
+        tracing::info!(source, reader = self.source.reader, "adding a mirror's reader at its source");
         let doubt = Arc::new(AtomicBool::new(false));
         let request = self.request(Question::Attach).noting_doubt(doubt.clone());
         let head = match self.client.send(request).await {
