@@ -101,7 +101,7 @@ impl Row {
         ROWS.iter().find(|row| row.path() == path && (row.method == method || row.area != Area::Cluster))
     }
 
-    /// The row that a request to this one's path means. The error names the actions or kinds that there are.
+    /// The row that a request to this one's path means. Each path has the error that it was released with.
     pub fn select(&self, method: &str, query: &Query) -> Result<&'static Row, S3Error> {
         let rows_for = |method: &str| -> Vec<&'static Row> {
             let fits = |row: &Row| row.method == method || row.area == Area::MirrorSource;
@@ -121,13 +121,21 @@ impl Row {
             let (last, or) = (actions.pop()?, if actions.is_empty() { "" } else { " or " });
             Some(format!("{}{or}{last} with {method}", actions.join(", ")))
         });
-        let (name, choices) = match kinds.is_empty() {
-            true => ("action", actions.collect::<Vec<_>>().join(", or ")),
-            false => ("kind", format!("one of {}", kinds.join(", "))),
-        };
-        Err(match query.get(name) {
-            Some(value) => S3Error::invalid_argument(name, value, format!("The {name} must be {choices}.")),
-            None => S3Error::invalid_argument(name, "", format!("The parameter {name} is missing.")),
+        let name = if kinds.is_empty() { "action" } else { "kind" };
+        let invalid = |message: String| S3Error::message(ErrorCode::InvalidArgument, message);
+        Err(match (self.path(), query.get(name)) {
+            ("Disks" | "Erasure", _) => {
+                S3Error::new(ErrorCode::InvalidArgument).with_extra("ArgumentName", name)
+            }
+            ("Groups", value) => {
+                S3Error::invalid_argument(name, value.unwrap_or_default(), "It must be set or assign.")
+            }
+            (_, None) => invalid(format!("The parameter {name} is missing.")),
+            (_, Some(value)) if kinds.is_empty() => {
+                let choices = actions.collect::<Vec<_>>().join(", or ");
+                S3Error::invalid_argument(name, value, format!("The action must be {choices}."))
+            }
+            (_, Some(_)) => invalid(format!("The kind must be one of {}.", kinds.join(", "))),
         })
     }
 

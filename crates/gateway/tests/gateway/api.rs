@@ -156,18 +156,30 @@ async fn every_call_that_waits_for_a_body_is_decided_after_it() {
 }
 
 #[tokio::test]
-async fn a_wrong_action_or_kind_is_answered_with_the_right_ones() {
+async fn a_wrong_action_or_kind_gets_the_released_error() {
     let world = Scene::new().await.world;
-    for (target, message) in [
-        ("Jobs", "The parameter action is missing."),
-        ("Jobs?action=start", "The parameter kind is missing."),
-        ("Jobs?action=start&kind=x", "The kind must be one of encrypt, rewrap, empty,"),
-        ("Jobs?action=list", "list, show or origin with GET, or start, pause, resume or cancel with POST."),
-        ("Targets?action=x", "must be list with GET, or add, test, skip or remove with POST."),
-        ("Groups?action=x", "must be set or assign with POST."),
+    let kinds = "The kind must be one of encrypt, rewrap, empty, verify, fork, mirror-verify, import-copy, \
+                 import-verify, import-finish.";
+    let jobs =
+        "The action must be list, show or origin with GET, or start, pause, resume or cancel with POST.";
+    let targets = "The action must be list with GET, or add, test, skip or remove with POST.";
+    let groups = "It must be set or assign.";
+    for (target, message, name, value) in [
+        ("Jobs", "The parameter action is missing.", None, None),
+        ("Mirrors", "The parameter action is missing.", None, None),
+        ("Jobs?action=start", "The parameter kind is missing.", None, None),
+        ("Jobs?action=start&kind=x", kinds, None, None),
+        ("Jobs?action=list", jobs, Some("action"), Some("list")),
+        ("Targets?action=x", targets, Some("action"), Some("x")),
+        ("Groups?action=x", groups, Some("action"), Some("x")),
+        ("Groups", groups, Some("action"), Some("")),
+        ("Disks?action=x", "Invalid Argument", Some("action"), None),
+        ("Erasure", "Invalid Argument", Some("action"), None),
     ] {
-        let reply = world.request("POST", &format!("/_esker/{target}")).send().await.expect(400);
-        assert!(reply.text().contains(message), "{target}: {}", reply.text());
+        let reply = world.request("POST", &format!("/_esker/{target}")).send().await;
+        assert_eq!(reply.error(), (400, "InvalidArgument"), "{target}");
+        let found = ["Message", "ArgumentName", "ArgumentValue"].map(|element| reply.element(element));
+        assert_eq!(found, [Some(message), name, value], "{target}");
     }
 }
 
