@@ -60,56 +60,80 @@ impl Repository {
     /// # Errors
     /// Also for an unreadable catalog that may be the best survivor's: a salvaged one that follows the last complete backup.
     pub async fn merged(&self, name: &str) -> Result<Catalog, Error> {
-        let mut best = self.catalog(name).await?;
-        if best.origin == Origin::Live {
-            return if best.skipped().is_empty() { Ok(best) } else { self.completed(best).await };
+        let base = self.catalog(name).await?;
+        if base.origin == Origin::Live {
+            return if base.skipped().is_empty() { Ok(base) } else { self.completed(base).await };
         }
-        let (mut regular, mut unreadable) = (None, None);
-        for older in self.names().await?.iter().filter(|older| older.as_str() < name) {
-            match self.catalog(older).await {
-                Ok(other) if other.cluster != best.cluster => {}
-                Ok(mut other) if other.origin == Origin::Live => {
-                    if let Some(earlier) = regular {
-                        other.carry_over(earlier);
-                    }
-                    unreadable = unreadable.filter(|_| !other.skipped().is_empty());
-                    regular = Some(other);
+        let mut names = self.names().await?;
+        names.retain(|older| older.as_str() < name);
+        let (mut best, mut regular) = (base.clone(), None::<Catalog>);
+        self.read_sources(&base, &names, |mut other| {
+            if other.origin == Origin::Live {
+                if let Some(earlier) = regular.take() {
+                    other.carry_over(earlier);
                 }
-                Ok(other) => best.merge(other),
-                Err(error) if !error.is_unreadable_file() => return Err(error),
-                Err(error) if older.ends_with(SALVAGED) => unreadable = Some(error),
-                Err(_) => {}
+                regular = Some(other);
+            } else {
+                best.merge(other);
             }
-        }
+        })
+        .await?;
         if let Some(regular) = regular {
             best.fill_from(regular);
         }
-        unreadable.map_or(Ok(best), Err)
+        Ok(best)
     }
 
     /// A partial backup with each skipped group from the best salvage, unless it has a later state of that group.
     pub async fn completed(&self, partial: Catalog) -> Result<Catalog, Error> {
         let mut best = partial.clone();
         best.further.clear();
+        let names = self.names().await?;
+        self.read_sources(&partial, &names, |other| {
+            if other.origin != Origin::Live {
+                best.merge(other);
+            }
+        })
+        .await?;
+        best.further.retain(|group, _| partial.skipped().contains(group));
+        best.fill_from(partial.clone());
+        Ok(Catalog { further: best.further, ..partial })
+    }
+
+    /// Passes to `take` the backups among `names` that may have better groups than `base`. Any group of a salvage can be
+    /// replaced, but of a partial backup only the skipped ones, and only from a salvage.
+    ///
+    /// # Errors
+    /// Also for an unreadable salvage, unless all those groups still answered for a later backup.
+    async fn read_sources(
+        &self,
+        base: &Catalog,
+        names: &[String],
+        mut take: impl FnMut(Catalog),
+    ) -> Result<(), Error> {
+        let is_partial = base.origin == Origin::Live;
         let mut unreadable = None;
-        for name in self.names().await? {
-            if !name.ends_with(SALVAGED) && unreadable.is_none() {
+        for name in names {
+            let is_salvage = name.ends_with(SALVAGED);
+            if is_partial && !is_salvage && unreadable.is_none() {
                 continue;
             }
-            match self.catalog(&name).await {
-                Ok(other) if other.cluster != partial.cluster => {}
-                Ok(other) if other.origin != Origin::Live => best.merge(other),
-                Ok(other) if other.skipped().iter().any(|group| partial.skipped().contains(group)) => {}
-                // The skipped groups still answered after that salvage.
-                Ok(_) => unreadable = None,
+            match self.catalog(name).await {
+                Ok(other) if other.cluster != base.cluster => {}
+                Ok(other) => {
+                    let lacks_group =
+                        other.skipped().iter().any(|group| !is_partial || base.skipped().contains(group));
+                    if other.origin == Origin::Live && !lacks_group {
+                        unreadable = None;
+                    }
+                    take(other);
+                }
                 Err(error) if !error.is_unreadable_file() => return Err(error),
-                Err(error) if name.ends_with(SALVAGED) => unreadable = Some(error),
+                Err(error) if is_salvage => unreadable = Some(error),
                 Err(_) => {}
             }
         }
-        best.further.retain(|group, _| partial.skipped().contains(group));
-        best.fill_from(partial.clone());
-        unreadable.map_or(Ok(Catalog { further: best.further, ..partial }), Err)
+        unreadable.map_or(Ok(()), Err)
     }
 
     /// Makes everything durable that was copied so far.

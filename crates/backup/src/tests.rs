@@ -217,3 +217,19 @@ async fn an_unreadable_salvage_blocks_a_partial_backup_only_if_it_may_know_more(
     commit(&repository, &catalog(11, Origin::Salvaged { term: 1, index: 1 })).await;
     assert!(repository.newest().await.is_err(), "the partial backup does not supersede it");
 }
+
+#[tokio::test]
+async fn a_backup_supersedes_an_unreadable_salvage_only_for_the_groups_that_answered() {
+    let repository = repository(&SimDisk::new());
+    let salvage = |time| catalog(time, Origin::Salvaged { term: 1, index: 1 });
+    let without = |group, time| Catalog {
+        extent: Extent::Partial(vec![GroupId(group)]),
+        ..catalog(time, Origin::Live)
+    };
+    repository.store.put(&format!("backups/{}", salvage(3).name()), "damaged".into()).await.unwrap();
+    commit(&repository, &without(2, 5)).await;
+    assert!(repository.completed(without(1, 9)).await.is_ok());
+    assert!(repository.completed(without(2, 9)).await.is_err());
+    commit(&repository, &salvage(11)).await;
+    assert!(repository.newest().await.is_err(), "a salvage needs all groups");
+}
