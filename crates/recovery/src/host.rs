@@ -1,8 +1,10 @@
 //! The machine on which a backup, a restore or a salvage runs. The simulator has its own.
 
+use esker_cli::ConnectionArgs;
 use esker_client::Client;
 use esker_env::{Disk, OsDisk};
 use esker_node::open_stores::World;
+use esker_rpc::transport::{Connect, TcpConnect};
 use std::sync::Arc;
 
 /// What those commands work with.
@@ -11,20 +13,19 @@ pub struct Host {
     pub world: World,
     /// Has the repository, and the copy of the identity key.
     pub backups: Arc<dyn Disk>,
-    /// Reaches running nodes.
-    pub network: Network,
-}
-
-/// How a command reaches running nodes.
-pub enum Network {
-    /// As its arguments and settings say.
-    Real,
-    /// Only through this client, if there is one.
-    Simulated(Option<Client>),
+    /// Reaches the port on which nodes listen for one another.
+    pub peers: Arc<dyn Connect>,
+    /// Makes the client for the running store.
+    pub client: Box<dyn Fn(ConnectionArgs) -> Result<Client, String>>,
 }
 
 impl Host {
     pub(crate) fn real() -> Host {
-        Host { world: World::real(), backups: Arc::new(OsDisk), network: Network::Real }
+        Host {
+            world: World::real(),
+            backups: Arc::new(OsDisk),
+            peers: Arc::new(TcpConnect),
+            client: Box::new(|given: ConnectionArgs| given.client().map_err(|error| error.to_string())),
+        }
     }
 }

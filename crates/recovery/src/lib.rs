@@ -23,7 +23,7 @@ mod split;
 mod take;
 
 pub use accept_loss::AcceptLoss;
-pub use host::{Host, Network};
+pub use host::Host;
 pub use recover::Recover;
 pub use restore::Restore;
 pub use salvage::Salvage;

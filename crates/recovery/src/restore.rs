@@ -6,13 +6,14 @@ use super::founders::{self, Founders};
 use super::location::Location;
 use super::new_cluster::{NewCluster, Secrets};
 use super::report::Report;
-use super::{BackupError, Host, Network, NodeSettings, keys};
+use super::{BackupError, Host, NodeSettings, keys};
 use clap::Args;
 use esker_backup::{Check, Origin};
 use esker_cli::{FormatArgs, terminal};
 use esker_node::disks::survey;
 use esker_node::settings::Settings;
 use esker_rpc::DataLoss;
+use esker_rpc::transport::{Connect, Plane};
 use esker_types::ErasureMode;
 use futures::TryStreamExt as _;
 use serde_json::{Value, json};
@@ -22,6 +23,8 @@ use std::time::Duration;
 
 /// How long it may take to find out whether a peer is running.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
+/// One attempt to connect gives up sooner, and a lost packet must not make a running peer look stopped.
+const PEER_ATTEMPTS: usize = 4;
 
 const HELP: &str = "\
 Takes the same settings as `esker server`. For a cluster, run it on every node that --peers names, with the same backup, \
@@ -120,9 +123,7 @@ impl Restore {
         };
         // Looking for missing data takes long, so wrong settings are refused first.
         plan(BTreeSet::new())?;
-        if matches!(host.network, Network::Real) {
-            refuse_running_peers(&settings).await?;
-        }
+        refuse_running_peers(&settings, &*host.peers).await?;
         if let Some(disks) = &settings.disks {
             survey::check_separate(disks).await.map_err(BackupError::Refused)?;
         }
@@ -159,10 +160,9 @@ fn refuse(report: &str, why: &str) -> BackupError {
 }
 
 /// A node that is restored while its cluster has gone on would have forgotten its votes and acknowledged writes.
-async fn refuse_running_peers(settings: &Settings) -> Result<(), BackupError> {
+async fn refuse_running_peers(settings: &Settings, peers: &dyn Connect) -> Result<(), BackupError> {
     for address in settings.cluster.seeds() {
-        if let Ok(Ok(_)) = tokio::time::timeout(PEER_TIMEOUT, tokio::net::TcpStream::connect(&address)).await
-        {
+        if is_running(peers, &address).await {
             return Err(BackupError::Refused(format!(
                 "the peer {address} is running, but all nodes must be restored before any is started. If its cluster is \
                  serving, start this node with an empty data directory instead"
@@ -170,6 +170,18 @@ async fn refuse_running_peers(settings: &Settings) -> Result<(), BackupError> {
         }
     }
     Ok(())
+}
+
+async fn is_running(peers: &dyn Connect, address: &str) -> bool {
+    let attempts = async {
+        for _ in 0..PEER_ATTEMPTS {
+            if peers.connect(address, Plane::Data).await.is_ok() {
+                return true;
+            }
+        }
+        false
+    };
+    tokio::time::timeout(PEER_TIMEOUT, attempts).await.unwrap_or(false)
 }
 
 fn conclusion(settings: &Settings, founders: &Founders, cluster: &NewCluster<'_>) -> String {
@@ -191,4 +203,33 @@ fn conclusion(settings: &Settings, founders: &Founders, cluster: &NewCluster<'_>
         false => "Start the nodes once all of them are restored and name this same cluster.",
     };
     format!("Restored {restored} of the new cluster {}.\n{coding}{next}\n", cluster.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use async_trait::async_trait;
+    use esker_rpc::transport::BoxedStream;
+    use std::io;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    /// Loses so many attempts.
+    #[derive(Debug)]
+    struct Lossy(AtomicUsize);
+
+    #[async_trait]
+    impl Connect for Lossy {
+        async fn connect(&self, _: &str, _: Plane) -> io::Result<BoxedStream> {
+            if self.0.fetch_sub(1, Ordering::Relaxed) > 0 {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            Ok(Box::new(tokio::io::duplex(1).0))
+        }
+    }
+
+    #[tokio::test]
+    async fn a_running_peer_is_found_although_an_attempt_is_lost() {
+        assert!(is_running(&Lossy(AtomicUsize::new(1)), "peer.test:9100").await);
+        assert!(!is_running(&Lossy(AtomicUsize::new(usize::MAX)), "peer.test:9100").await);
+    }
 }

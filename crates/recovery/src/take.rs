@@ -5,7 +5,7 @@ use super::location::Location;
 use super::outcome::Outcome;
 use super::read_ahead::ReadAhead;
 use super::report::Report;
-use super::{BackupError, Host, Network, describe, lease};
+use super::{BackupError, Host, describe, lease};
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
@@ -177,10 +177,7 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub(super) fn new(connection: ConnectionArgs, host: &Host) -> Result<Cluster, String> {
-        let client = match &host.network {
-            Network::Real => connection.client().map_err(|error| error.to_string())?,
-            Network::Simulated(client) => client.clone().ok_or("no store is running")?,
-        };
+        let client = (host.client)(connection)?;
         Ok(Cluster {
             client: client.with_policy(NODE_POLICY),
             holder: host.world.random.u64(),

@@ -1,6 +1,6 @@
 //! `esker backup`, through the gateway that never fails, from nodes that do.
 
-use super::commands::arguments;
+use super::commands::{Unplugged, arguments};
 use super::contents::Contents;
 use crate::clients::Session;
 use crate::clients::s3::S3Client;
@@ -16,7 +16,7 @@ use esker_env::Random as _;
 use esker_index::query::{GetGroupSummary, GetGroups};
 use esker_index::rows::ReadRows as _;
 use esker_node::open_stores::World;
-use esker_recovery::{Command, Host, Network};
+use esker_recovery::{Command, Host};
 use esker_rpc::{AdminApi, AdminRequest, BackupReply, BackupRequest, ControlError, MetadataExt as _};
 use esker_types::{FormatLevel, GroupId};
 use futures::StreamExt as _;
@@ -44,10 +44,12 @@ pub async fn run(s3: &S3Client, session: &Session) {
 
 async fn attempt(s3: &S3Client) -> Result<(), String> {
     let (gateway, plan) = (&s3.host, &s3.host.plan);
+    let client = Client::over(Arc::new(s3.clone()));
     let host = Host {
         world: World { random: Arc::new(gateway.random.fork()), ..World::real() },
         backups: Arc::new(plan.vault.disk.clone()),
-        network: Network::Simulated(Some(Client::over(Arc::new(s3.clone())))),
+        peers: Arc::new(Unplugged),
+        client: Box::new(move |_| Ok(client.clone())),
     };
     let mut covered = Contents::promised(plan, &gateway.oracle)?;
     gateway.note("operator: esker backup");

@@ -4,9 +4,12 @@ use super::Vault;
 use crate::world::machine::Machine;
 use crate::world::plan::Plan;
 use crate::world::{node, process};
+use async_trait::async_trait;
 use clap::Args;
 use esker_node::settings::Settings;
-use esker_recovery::{Host, Network, NodeSettings};
+use esker_recovery::{Host, NodeSettings};
+use esker_rpc::transport::{BoxedStream, Connect, Plane};
+use std::io;
 use std::sync::Arc;
 
 const REPOSITORY: &str = "/backups";
@@ -27,7 +30,23 @@ pub(super) fn given(settings: Settings) -> NodeSettings {
 /// A machine whose node is stopped, with the vault's disk mounted.
 pub(super) fn stopped(machine: &Arc<Machine>, plan: &Arc<Plan>, vault: &Vault) -> Host {
     let world = process::world(machine, node::hooks(machine, plan));
-    Host { world, backups: Arc::new(vault.disk.clone()), network: Network::Simulated(None) }
+    Host {
+        world,
+        backups: Arc::new(vault.disk.clone()),
+        peers: Arc::new(Unplugged),
+        client: Box::new(|_| Err("no store is running".to_owned())),
+    }
+}
+
+/// A network on which no node answers.
+#[derive(Debug)]
+pub(super) struct Unplugged;
+
+#[async_trait]
+impl Connect for Unplugged {
+    async fn connect(&self, _: &str, _: Plane) -> io::Result<BoxedStream> {
+        Err(io::ErrorKind::ConnectionRefused.into())
+    }
 }
 
 /// Runs a process that needs no network, between two steps of the cluster.
