@@ -4,6 +4,7 @@
 pub mod admin;
 mod blobs;
 pub mod control;
+mod directory;
 pub mod grpc;
 pub mod listing;
 pub mod losses;
@@ -26,6 +27,7 @@ pub use blobs::{
     Unconfirmed, WrittenStripe,
 };
 pub use control::{Control, Formation, Hello, IdentityKeyBytes, JoinStage, Levels};
+pub use directory::walk_directory;
 pub use listing::{GroupFilter, ListOrder, PageDigest};
 pub use losses::{Loss, Losses, NoLosses};
 pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal, founding_level};

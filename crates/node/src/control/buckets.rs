@@ -2,8 +2,8 @@
 
 use super::checks::{Unanswered, in_time};
 use super::status::Group;
-use esker_index::query::{DirectoryPage, GetBucket, ListDirectory};
-use esker_rpc::{Metadata, MetadataExt as _};
+use esker_index::query::{GetBucket, ListDirectory};
+use esker_rpc::{Metadata, MetadataExt as _, walk_directory};
 use esker_types::{GroupId, VersioningState};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::future::ready;
@@ -37,21 +37,16 @@ pub(super) async fn without_versions(metadata: &dyn Metadata) -> Result<Vec<Stri
 /// Names the buckets of the groups without a quorum, as far as the directory answers in time (scale 6).
 pub(super) async fn name_stopped(metadata: &dyn Metadata, groups: &mut [Group]) {
     let mut stopped: Vec<&mut Group> = groups.iter_mut().filter(|group| !group.quorum).collect();
+    if stopped.is_empty() {
+        return;
+    }
+    let mut buckets = walk_directory("", None, move |page| metadata.ask(GroupId::DIRECTORY, page));
     let look = async {
-        let mut after = None;
-        while !stopped.is_empty() {
-            let page = ListDirectory { prefix: String::new(), after, limit: BUCKETS_MAX };
-            let Ok(DirectoryPage { entries, more }) = metadata.ask(GroupId::DIRECTORY, page).await else {
-                return;
-            };
-            for (name, entry) in &entries {
-                let group = stopped
-                    .iter_mut()
-                    .find(|it| it.group == entry.group.0 && it.stopped_buckets.len() < NAMES_MAX);
-                group.into_iter().for_each(|group| group.stopped_buckets.push(name.to_string()));
-            }
-            let Some((last, _)) = entries.last().filter(|_| more) else { return };
-            after = Some(last.to_string());
+        while let Some(Ok((name, entry))) = buckets.next().await {
+            let group = stopped
+                .iter_mut()
+                .find(|it| it.group == entry.group.0 && it.stopped_buckets.len() < NAMES_MAX);
+            group.into_iter().for_each(|group| group.stopped_buckets.push(name.to_string()));
         }
     };
     let _ = timeout(TIME_MAX, look).await;
