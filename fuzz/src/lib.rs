@@ -50,6 +50,7 @@ targets!(
     batch_jobs,
     api_calls,
     console_forms,
+    console_settings,
     console_cookies,
     rule_documents,
     store_replies,

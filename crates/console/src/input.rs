@@ -1,8 +1,8 @@
 //! The parsers of forms and cookies, without a console around them, for the fuzzer.
 
 use crate::context::Params;
-use crate::pages::read_lifecycle_rule;
 use crate::pages::sign_in::local_page;
+use crate::pages::{self, read_lifecycle_rule};
 use crate::security::{Cookies, Flow, Purpose, Session};
 use crate::settings::SingleSignOn;
 use esker_gateway::{KeyHolder, Scheme};
@@ -29,6 +29,56 @@ impl FormInput {
             next: local_page(params.text("next")).to_owned(),
             tagging: params.tagging(),
             rule: read_lifecycle_rule(&params, None).ok(),
+        })
+    }
+}
+
+/// What the pages of buckets, objects, snapshots and users read from a form. Each is none if its page would refuse the form.
+#[derive(Debug)]
+pub struct SettingsInput {
+    /// The document for a bucket's Object Lock.
+    pub lock: Option<String>,
+    /// The document for its encryption.
+    pub encryption: Option<String>,
+    /// The document for its website.
+    pub website: Option<String>,
+    /// The document for its quota.
+    pub quota: Option<String>,
+    /// The prefix to publish.
+    pub public_prefix: Option<String>,
+    /// The document for a version's retention.
+    pub retention: Option<String>,
+    /// The document for its legal hold.
+    pub legal_hold: Option<String>,
+    /// How long a shared link lasts.
+    pub link_seconds: Option<u64>,
+    /// How long a snapshot is kept.
+    pub keep_seconds: Option<String>,
+    /// The selected keys.
+    pub keys: Option<Vec<String>>,
+    /// The action and the resource of a permission to check.
+    pub permission: Option<(String, String)>,
+    /// Where the list of users continues.
+    pub marker: String,
+}
+
+impl SettingsInput {
+    /// None if the request would be refused.
+    pub fn parse(form: &str) -> Option<SettingsInput> {
+        let params = &Params::parse("", form.as_bytes()).ok()?;
+        Some(SettingsInput {
+            lock: pages::lock_document(params).ok(),
+            encryption: pages::encryption_document(params, None).ok(),
+            website: pages::website_document(params, None).ok(),
+            quota: pages::quota_document(params).ok().flatten(),
+            public_prefix: pages::public_prefix(params).ok(),
+            retention: pages::property_document(params, "retention").ok(),
+            legal_hold: pages::property_document(params, "legal-hold").ok(),
+            link_seconds: pages::link_seconds(params).ok(),
+            keep_seconds: pages::read_days(params, "keep").ok().flatten(),
+            keys: params.decoded("keys").ok(),
+            permission: pages::action_and_resource(params).ok(),
+            marker: pages::marker_before(params.text("from")),
         })
     }
 }

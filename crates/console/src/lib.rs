@@ -27,5 +27,5 @@ mod view;
 
 pub use console::{Components, Console};
 pub use history::MetricHistory;
-pub use input::{CookieInput, FormInput};
+pub use input::{CookieInput, FormInput, SettingsInput};
 pub use settings::{InvalidPublicUrl, PlainSignIn, PublicUrl, S3Address, Settings, SingleSignOn};

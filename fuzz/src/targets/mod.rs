@@ -9,6 +9,7 @@ pub mod bodies;
 pub mod bucket_settings;
 pub mod console_cookies;
 pub mod console_forms;
+pub mod console_settings;
 pub mod form_policies;
 pub mod forms;
 pub mod iam_calls;

@@ -20,7 +20,16 @@ mod snapshots;
 mod usage;
 mod users;
 
+pub(crate) use bucket_settings::access::public_prefix;
+pub(crate) use bucket_settings::protection::{encryption_document, lock_document};
+pub(crate) use bucket_settings::quota_document;
+pub(crate) use bucket_settings::website::document as website_document;
 pub(crate) use lifecycle::form::read as read_lifecycle_rule;
+pub(crate) use object::properties::document as property_document;
+pub(crate) use object::share::link_seconds;
+pub(crate) use snapshots::days as read_days;
+pub(crate) use users::explain::action_and_resource;
+pub(crate) use users::marker_before;
 
 use crate::context::Context;
 use crate::failure::{Failure, Result};

@@ -2,7 +2,7 @@
 
 use super::Outcome;
 use super::frame::Frame;
-use crate::context::Context;
+use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::url::Url;
 use crate::view::format::{bytes, count, plural, time};
@@ -162,22 +162,22 @@ fn fork_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -
 }
 
 /// A field with a number of days, in seconds.
-fn days(cx: &Context<'_>, field: &str) -> Result<Option<String>> {
+pub(crate) fn days(params: &Params, field: &str) -> Result<Option<String>> {
     let seconds = |text: &str| {
         let seconds = text.parse::<u32>().ok().and_then(|days| days.checked_mul(DAY_SECONDS));
         seconds
             .map(|it| it.to_string())
             .ok_or_else(|| Failure::invalid(format!("“{text}” is not a number of days.")))
     };
-    cx.params.get(field).map(seconds).transpose()
+    params.get(field).map(seconds).transpose()
 }
 
 pub(super) async fn change(cx: &Context<'_>, verb: &str) -> Result<Outcome> {
-    let (bucket, name, keep) = (cx.params.bucket()?, cx.params.required("name")?, days(cx, "keep")?);
+    let (bucket, name, keep) = (cx.params.bucket()?, cx.params.required("name")?, days(&cx.params, "keep")?);
     match verb {
         "take" => {
             let take = action(bucket, verb).query("name", name).query_some("keep", keep);
-            cx.store.send(take.query_some("lock", days(cx, "lock")?)).await?;
+            cx.store.send(take.query_some("lock", days(&cx.params, "lock")?)).await?;
             Ok(Outcome::done(&format!("Took the snapshot {name}.")))
         }
         "drop" => {

@@ -1,7 +1,7 @@
 //! Who else may use a bucket: the public, those whom its policy names, and other websites.
 
 use super::{Editor, Settings, setting};
-use crate::context::Context;
+use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::pages::Outcome;
 use crate::view::format::indented;
@@ -110,6 +110,16 @@ pub(super) fn cors_document(text: &str) -> Result<String> {
     Ok(rules.to_xml())
 }
 
+/// The prefix of the folder to publish.
+pub(crate) fn public_prefix(params: &Params) -> Result<String> {
+    let folder = params.text("folder").trim_matches('/');
+    // In a policy these would match other folders, too.
+    if folder.contains(['*', '?', '$']) {
+        return Err(Failure::invalid("For a folder with *, ? or $ in its name, edit the bucket policy."));
+    }
+    Ok(if folder.is_empty() { String::new() } else { format!("{folder}/") })
+}
+
 pub(super) async fn change_public(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     let (bucket, client) = (cx.params.bucket()?, &cx.store.client);
     if action == "unpublish" {
@@ -131,12 +141,7 @@ pub(super) async fn change_public(cx: &Context<'_>, action: &str) -> Result<Outc
             DORMANT
         }));
     }
-    let folder = cx.params.text("folder").trim_matches('/');
-    // In a policy these would match other folders, too.
-    if folder.contains(['*', '?', '$']) {
-        return Err(Failure::invalid("For a folder with *, ? or $ in its name, edit the bucket policy."));
-    }
-    let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
+    let prefix = public_prefix(&cx.params)?;
     client.publish(bucket, &prefix).await?;
     Ok(Outcome::done(&format!("Anybody can now read what is at {}/{bucket}/{prefix}", cx.s3_url()?)))
 }

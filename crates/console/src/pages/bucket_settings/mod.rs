@@ -1,12 +1,12 @@
 //! A bucket's settings, and deleting it. A card is shown to those who may read its setting, and its controls to those who may change it.
 
-mod access;
-mod protection;
-mod website;
+pub(super) mod access;
+pub(super) mod protection;
+pub(super) mod website;
 
 use super::frame::{self, Frame};
 use super::{Outcome, users};
-use crate::context::Context;
+use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::store::{Fields as _, Traits, Versioning, call};
 use crate::url::Url;
@@ -165,6 +165,13 @@ fn setting(title: &str, state: impl Render, text: impl Render, controls: impl Re
     card(title, state, &html! { div.body.stack { p.muted { (text) } div.actions { (controls) } } })
 }
 
+/// None if the field was emptied.
+pub(crate) fn quota_document(params: &Params) -> Result<Option<String>> {
+    let quota = params.get("quota").map(|text| parse_bytes(&text.replace(' ', ""))).transpose();
+    let quota = quota.map_err(|error| Failure::invalid(error.to_string()))?;
+    Ok(quota.map(|bytes| format!("{{\"bytes\":{bytes}}}")))
+}
+
 pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     let (bucket, client) = (cx.params.bucket()?, &cx.store.client);
     let (name, document) = match action {
@@ -188,17 +195,19 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
             return Ok(Outcome::Go(Url::page("")));
         }
         "publish" | "unpublish" => return access::change_public(cx, action).await,
-        "quota" => {
-            let quota = cx.params.get("quota").map(|text| parse_bytes(&text.replace(' ', ""))).transpose();
-            let quota = quota.map_err(|error| Failure::invalid(error.to_string()))?;
-            ("esker-quota", quota.map(|bytes| format!("{{\"bytes\":{bytes}}}")))
-        }
+        "quota" => ("esker-quota", quota_document(&cx.params)?),
         "policy" => (action, access::typed(cx).map(str::to_owned)),
         "cors" => (action, access::typed(cx).map(access::cors_document).transpose()?),
         "tagging" => (action, Some(cx.params.tagging())),
-        "object-lock" => (action, Some(protection::lock_document(cx)?)),
-        "encryption" => (action, Some(protection::encryption_document(cx).await?)),
-        "website" => (action, Some(website::document(cx).await?)),
+        "object-lock" => (action, Some(protection::lock_document(&cx.params)?)),
+        "encryption" => {
+            let stored = cx.store.configuration(bucket, action).await?;
+            (action, Some(protection::encryption_document(&cx.params, stored.as_deref())?))
+        }
+        "website" => {
+            let stored = cx.store.configuration(bucket, action).await?;
+            (action, Some(website::document(&cx.params, stored.as_deref())?))
+        }
         "no-website" => ("website", None),
         _ => return Err(Failure::unknown_action()),
     };

@@ -1,7 +1,7 @@
 //! What protects a bucket's objects: versioning, Object Lock and encryption.
 
 use super::{Editor, Settings, setting};
-use crate::context::Context;
+use crate::context::Params;
 use crate::failure::{Failure, Result};
 use crate::pages::buckets::versioning_badge;
 use crate::store::Versioning;
@@ -116,9 +116,9 @@ fn encryption_of(document: Option<&str>) -> Result<BucketEncryption> {
 }
 
 /// The form's key, with the rest of the configuration as it is.
-pub(super) async fn encryption_document(cx: &Context<'_>) -> Result<String> {
-    let stored = encryption_of(cx.store.configuration(cx.params.bucket()?, "encryption").await?.as_deref())?;
-    let default = match (cx.params.text("key").trim(), &stored.default) {
+pub(crate) fn encryption_document(params: &Params, stored: Option<&str>) -> Result<String> {
+    let stored = encryption_of(stored)?;
+    let default = match (params.text("key").trim(), &stored.default) {
         ("", Some(DefaultEncryption::Named(None))) => DefaultEncryption::Named(None),
         ("", _) => DefaultEncryption::Managed,
         (key, _) => DefaultEncryption::Named(Some(key.to_owned())),
@@ -126,8 +126,8 @@ pub(super) async fn encryption_document(cx: &Context<'_>) -> Result<String> {
     Ok(BucketEncryption { default: Some(default), ..stored }.to_xml())
 }
 
-pub(super) fn lock_document(cx: &Context<'_>) -> Result<String> {
-    let (period, unit) = (cx.params.number("period")?, cx.params.text("unit"));
+pub(crate) fn lock_document(params: &Params) -> Result<String> {
+    let (period, unit) = (params.number("period")?, params.text("unit"));
     if !matches!(unit, "Days" | "Years") {
         return Err(Failure::invalid("Choose days or years."));
     }
@@ -136,7 +136,7 @@ pub(super) fn lock_document(cx: &Context<'_>) -> Result<String> {
         let Some(period) = period else { return };
         w.element("Rule", |w| {
             w.element("DefaultRetention", |w| {
-                w.text("Mode", cx.params.text("mode"));
+                w.text("Mode", params.text("mode"));
                 w.plain(unit, period);
             });
         });

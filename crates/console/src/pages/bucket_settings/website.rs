@@ -1,7 +1,7 @@
 //! A bucket's static website.
 
 use super::{Editor, Settings};
-use crate::context::Context;
+use crate::context::Params;
 use crate::failure::{Failure, Result};
 use crate::settings::PublicUrl;
 use crate::view::format::plural;
@@ -68,15 +68,14 @@ impl Settings<'_> {
 }
 
 /// The form's documents, with the routing rules as they are.
-pub(super) async fn document(cx: &Context<'_>) -> Result<String> {
-    let stored = cx.store.configuration(cx.params.bucket()?, "website").await?;
+pub(crate) fn document(params: &Params, stored: Option<&str>) -> Result<String> {
     let rules = match stored.map(|xml| website_configuration(xml.as_bytes())).transpose()? {
         Some(WebsiteConfiguration::Site(site)) => site.rules,
         Some(_) => return Err(Failure::invalid("This bucket redirects all requests. Stop hosting first.")),
         None => Vec::new(),
     };
     // People type a path, and S3 wants a key.
-    let error = cx.params.get("error").map(|path| path.trim_start_matches('/').to_owned());
-    let index = cx.params.required("index")?.to_owned();
+    let error = params.get("error").map(|path| path.trim_start_matches('/').to_owned());
+    let index = params.required("index")?.to_owned();
     Ok(WebsiteConfiguration::Site(Site { index, error, rules }).to_xml())
 }

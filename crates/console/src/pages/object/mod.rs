@@ -1,8 +1,8 @@
 //! An object: its versions, and the content and properties of one of them.
 
 pub(super) mod content;
-mod properties;
-mod share;
+pub(super) mod properties;
+pub(super) mod share;
 mod versions;
 
 use super::frame::Frame;

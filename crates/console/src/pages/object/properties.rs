@@ -1,7 +1,7 @@
 //! A version's headers, tags and lock.
 
 use super::{Object, content};
-use crate::context::Context;
+use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::pages::Outcome;
 use crate::security::header_text;
@@ -133,8 +133,14 @@ fn lock(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, headers: &
 
 /// Puts the subresource that `action` names.
 pub(super) async fn change(cx: &Context<'_>, object: Object<'_>, action: &str) -> Result<Outcome> {
-    let params = &cx.params;
-    let document = match action {
+    let document = document(&cx.params, action)?;
+    cx.store.send(call::put(&object.s3().flag(action), document)).await?;
+    Ok(Outcome::done("Saved."))
+}
+
+/// The form's document for the subresource that `action` names.
+pub(crate) fn document(params: &Params, action: &str) -> Result<String> {
+    Ok(match action {
         "tagging" => params.tagging(),
         "legal-hold" => Writer::document("LegalHold", None, |w| w.text("Status", params.text("target"))),
         "retention" => {
@@ -146,7 +152,5 @@ pub(super) async fn change(cx: &Context<'_>, object: Object<'_>, action: &str) -
             })
         }
         _ => return Err(Failure::unknown_action()),
-    };
-    cx.store.send(call::put(&object.s3().flag(action), document)).await?;
-    Ok(Outcome::done("Saved."))
+    })
 }

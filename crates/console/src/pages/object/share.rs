@@ -1,7 +1,7 @@
 //! Share links: presigned GETs of the S3 address, signed with the session's key.
 
 use super::Object;
-use crate::context::Context;
+use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::pages::Outcome;
 use crate::security::header_text;
@@ -32,14 +32,18 @@ pub(super) fn button(cx: &Context<'_>, object: Object<'_>) -> Markup {
     }
 }
 
-pub(super) async fn create(cx: &Context<'_>, object: Object<'_>) -> Result<Outcome> {
-    let seconds = cx
-        .params
+/// How long the link is to last.
+pub(crate) fn link_seconds(params: &Params) -> Result<u64> {
+    let seconds = params
         .text("seconds")
         .parse::<u64>()
         .ok()
         .filter(|seconds| (60..=PRESIGNED_SECONDS_MAX).contains(seconds));
-    let seconds = seconds.ok_or_else(|| Failure::invalid("A link lasts from 1 minute to 7 days."))?;
+    seconds.ok_or_else(|| Failure::invalid("A link lasts from 1 minute to 7 days."))
+}
+
+pub(super) async fn create(cx: &Context<'_>, object: Object<'_>) -> Result<Outcome> {
+    let seconds = link_seconds(&cx.params)?;
     // Also finds out now, and not when the link is opened, whether the key may read the object.
     let headers = cx.store.head(&object.s3(), None).await?;
     let version = match header_text(&headers, "x-amz-version-id") {

@@ -1,6 +1,6 @@
 //! May a user do an action on a resource? IAM's simulator answers, with the code that decides real requests.
 
-use crate::context::Context;
+use crate::context::{Context, Params};
 use crate::failure::Result;
 use crate::store::Fields as _;
 use crate::view::{card, hidden, layout};
@@ -43,15 +43,21 @@ pub(super) async fn show(cx: &Context<'_>, users: &[Element]) -> Markup {
     card("Check a permission", "", &content)
 }
 
-async fn answer(cx: &Context<'_>, who: &str) -> Result<Markup> {
-    let action = match cx.params.required("what")?.trim() {
+/// What the form asks about, with the prefixes that people leave out.
+pub(crate) fn action_and_resource(params: &Params) -> Result<(String, String)> {
+    let action = match params.required("what")?.trim() {
         action if action.contains(':') => action.to_owned(),
         action => format!("s3:{action}"),
     };
-    let resource = match cx.params.required("resource")? {
+    let resource = match params.required("resource")? {
         resource if resource == "*" || resource.starts_with("arn:") => resource.to_owned(),
         resource => format!("{S3_ARN}{}", resource.trim_start_matches("s3://")),
     };
+    Ok((action, resource))
+}
+
+async fn answer(cx: &Context<'_>, who: &str) -> Result<Markup> {
+    let (action, resource) = action_and_resource(&cx.params)?;
     let bucket = resource
         .strip_prefix(S3_ARN)
         .and_then(|name| name.split('/').next()?.split(SEPARATOR).next())

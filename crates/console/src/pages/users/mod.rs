@@ -2,7 +2,7 @@
 
 pub(super) mod access;
 mod details;
-mod explain;
+pub(super) mod explain;
 mod overview;
 
 pub(super) use details::{group, policy, user};
@@ -130,7 +130,7 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
 }
 
 /// A marker after which the list continues with this name. It has lower-case names in ASCII, which all sort below a tilde.
-fn marker_before(name: &str) -> String {
+pub(crate) fn marker_before(name: &str) -> String {
     let mut marker = name.trim().to_ascii_lowercase();
     let last = marker.pop().and_then(|last| char::from_u32(u32::from(last).saturating_sub(1)));
     last.map(|last| format!("{marker}{last}~")).unwrap_or_default()
