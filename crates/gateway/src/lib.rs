@@ -50,6 +50,7 @@ pub use health::{
 };
 pub use keys::gateway_name;
 pub use oidc::CodeGrant;
+pub use operator::NodeCall;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};
 pub use request_trace::{ACCESS_LOG, AuditSink};

@@ -9,8 +9,8 @@ use crate::{account_quota, groups, keys};
 use esker_client::api::{Call, Row, sorted};
 use esker_objects::observer::audited;
 use esker_rpc::{
-    AdminApi, AdminRequest, ControlError, DataLoss, DisksRequest, ErasureChange, ErasureRequest,
-    RootKeysRequest, SettingsChange,
+    AdminApi, AdminRequest, BackupRequest, ControlError, DataLoss, DisksRequest, ErasureChange,
+    ErasureRequest, RootKeysRequest, SettingsChange,
 };
 use esker_s3::request::query::Query;
 use esker_s3::request::{Hosting, RequestHead};
@@ -49,19 +49,41 @@ pub(crate) async fn answer(
         }
         _ => {
             let node = node.ok_or_else(|| S3Error::not_implemented(call.row().path()))?;
-            return ask_node(node, call, &Parameters(query)).await;
+            return ask_node(node, call, query).await;
         }
     };
     Ok(json(StatusCode::OK, text))
 }
 
+/// What a call asks of the node. The fuzzer reads it, too.
+pub enum NodeCall {
+    /// It is answered with JSON.
+    Admin(AdminRequest),
+    /// It is answered with bytes.
+    Backup(BackupRequest),
+}
+
+impl NodeCall {
+    /// Reads a call's parameters.
+    ///
+    /// # Errors
+    /// `InvalidArgument`; `InternalError` for a call that is not for the node.
+    pub fn parse(call: Call, query: Query) -> Result<NodeCall, S3Error> {
+        let given = &Parameters(query);
+        Ok(match call {
+            Call::HoldBackup => NodeCall::Backup(backup::hold(given)?),
+            Call::ReadBackup => NodeCall::Backup(backup::read(given)?),
+            Call::AcceptDataLoss => NodeCall::Backup(backup::lost(given)?),
+            _ => NodeCall::Admin(admin_request(call, given)?),
+        })
+    }
+}
+
 /// Passes a call on to this process's node.
-async fn ask_node(node: &dyn AdminApi, call: Call, given: &Parameters) -> Result<Reply, S3Error> {
-    let reply = match call {
-        Call::HoldBackup => node.backup(backup::hold(given)?).await.map(backup::reply),
-        Call::ReadBackup => node.backup(backup::read(given)?).await.map(backup::reply),
-        Call::AcceptDataLoss => node.backup(backup::lost(given)?).await.map(backup::reply),
-        _ => node.operate(admin_request(call, given)?).await.map(|text| json(StatusCode::OK, text)),
+async fn ask_node(node: &dyn AdminApi, call: Call, query: Query) -> Result<Reply, S3Error> {
+    let reply = match NodeCall::parse(call, query)? {
+        NodeCall::Admin(request) => node.operate(request).await.map(|text| json(StatusCode::OK, text)),
+        NodeCall::Backup(request) => node.backup(request).await.map(backup::reply),
     };
     reply.map_err(|error| match error {
         ControlError::Unavailable(why) => S3Error::message(ErrorCode::ServiceUnavailable, why),
@@ -175,7 +197,7 @@ mod tests {
         let query = Query::parse(query)?;
         let row = route.row().select(route.row().method, &query)?;
         row.check_parameters(&query)?;
-        ask_node(node, row.call, &Parameters(query)).await
+        ask_node(node, row.call, query).await
     }
 
     #[test]

@@ -4,11 +4,13 @@ use esker_client::api::import::ImportRequest;
 use esker_client::api::targets::NewTarget;
 use esker_client::api::{Area, Call, Input, Row};
 use esker_env::ManualClock;
+use esker_gateway::NodeCall;
 use esker_index::records::{ExternalTarget, Origin};
 use esker_jobs::{JobInput, NetworkSinks, Sinks as _, Target};
+use esker_rpc::{BackupRequest, LossStep};
 use esker_s3::printable::is_hidden;
 use esker_s3::request::query::Query;
-use esker_types::{ObjectKey, Timestamp};
+use esker_types::{CHUNK_BYTES, GroupId, ObjectKey, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -39,6 +41,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
         target("s3+http://store.test:9000?region=eu-1", "id:key"),
         "GET /_esker/Jobs?action=list&bucket=photos&ended=true\n".to_owned(),
         "POST /_esker/ReplaceNode?node=1&with=2\n".to_owned(),
+        "POST /_esker/Erasure?action=set&mode=4%2B2&after_millis=1000&voters=3\n".to_owned(),
+        "POST /_esker/HoldBackup?step=take&holder=7&skip=1_2\n".to_owned(),
+        "GET /_esker/ReadBackup?data=9&chunk=0&length=4096\n".to_owned(),
+        "POST /_esker/AcceptDataLoss?step=find&blobs=9.0.4096_9.1.1\n".to_owned(),
     ]
     .map(String::into_bytes)
     .to_vec()
@@ -73,7 +79,24 @@ fn select(line: &str) -> Option<Call> {
         assert!(count <= 1 || row.input == Input::Lenient, "{name} has two values: {line}");
     }
     assert!(row.describe(&query).chars().count() < 1000, "the audit log's line is bounded");
+    if let Ok(NodeCall::Backup(request)) = NodeCall::parse(row.call, query) {
+        backup(&request);
+    }
     Some(row.call)
+}
+
+fn backup(request: &BackupRequest) {
+    match request {
+        BackupRequest::Hold(_, skipped)
+        | BackupRequest::Renew(_, skipped)
+        | BackupRequest::Release(_, skipped)
+        | BackupRequest::Rows(skipped) => assert!(!skipped.contains(&GroupId::DIRECTORY)),
+        BackupRequest::Lost(_, blobs) => {
+            assert!(blobs.len() <= LossStep::BLOBS_MAX);
+            assert!(blobs.iter().all(|blob| (1..=CHUNK_BYTES).contains(&blob.length)));
+        }
+        _ => {}
+    }
 }
 
 /// None unless the body is a JSON object without the canary.
