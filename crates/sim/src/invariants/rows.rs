@@ -4,8 +4,10 @@ use crate::clients::LISTED_MAX;
 use crate::world::machine::Machine;
 use bytes::Bytes;
 use esker_index::keys;
-use esker_index::query::{GetDirectoryEntry, KeyFilter, ListVersions, QuerySpec, VersionEntry};
-use esker_index::records::{GroupRecord, Record};
+use esker_index::query::{
+    GetDirectoryEntry, KeyFilter, ListDueBatchJobs, ListVersions, QuerySpec, VersionEntry,
+};
+use esker_index::records::{BatchJob, GroupRecord, Record};
 use esker_index::rows::{ReadRows, RowsError, Visit};
 use esker_kv::Engine as _;
 use esker_metadata::StoredRows;
@@ -77,6 +79,16 @@ impl MachineRows {
     /// The group's time: that of the last command.
     pub fn time(&self) -> Timestamp {
         self.load::<GroupRecord>(&keys::group()).unwrap_or_default().time
+    }
+
+    /// Whether a stored date is over a minute after the group's time, which only setting that back explains.
+    pub fn is_future(&self, date: Timestamp) -> bool {
+        date > self.time().plus_millis(60_000)
+    }
+
+    /// All batch jobs. Only group 0 has any.
+    pub fn batch_jobs(&self) -> Vec<BatchJob> {
+        self.ask(&ListDueBatchJobs { now: Timestamp(u64::MAX), limit: LISTED_MAX }).unwrap_or_default()
     }
 
     /// One row.

@@ -74,10 +74,13 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     }
     if end.scale.features.feed {
         let followers = feed::followers(&end.scale.features, &reach.session, end.feeds);
-        try_join_all(followers.iter().map(|follower| feed_ends(follower, end.time))).await?;
+        try_join_all(followers.iter().map(|follower| feed_ends(follower, end))).await?;
         end.deliveries.compare(&reach.session, end.feeds)?;
     }
     if end.scale.features.mirror {
+        if end.scale.features.clock_jumps {
+            mirror::write_to_pair(&reach.session).await;
+        }
         let differing = async || mirror::unmirrored(&reach.session, end.watch).await.map_err(text);
         eventually(DELIVERY_LIMIT, 4 * PAUSE, differing).await?;
     }
@@ -170,8 +173,13 @@ async fn removals_are_remembered(session: &Session) -> Result<(), String> {
 }
 
 /// A feed gets rid of an idle reader, explains its bucket, and closes once it has no readers.
-async fn feed_ends(follower: &Follower<'_>, time: &SimTime) -> Result<(), String> {
-    eventually(FEED_LIMIT, PAUSE, async || follower.untrimmed(time).await.map_err(text)).await?;
+async fn feed_ends(follower: &Follower<'_>, end: &End<'_>) -> Result<(), String> {
+    let untrimmed = async || {
+        let left = follower.untrimmed(end.time).await.map_err(text);
+        // The reader of a waiting mirror stays where it last reported, and no trim passes it.
+        left.map(|left| left.filter(|_| !mirror::is_waiting(end.watch, mirror::BUCKET)))
+    };
+    eventually(FEED_LIMIT, PAUSE, untrimmed).await?;
     eventually(FEED_LIMIT, PAUSE, async || follower.unread().await.map_err(text)).await?;
     eventually(FEED_LIMIT, PAUSE, async || follower.unclosed().await.map_err(text)).await
 }
@@ -240,7 +248,8 @@ async fn nothing_is_missing(reach: &Reach, end: &End<'_>) -> Result<BTreeMap<Blo
             session.get(&key, None, Portion::Any).await.map_err(|error| format!("{key}: {error:?}"))?;
         end.oracle.end(ticket, Told::Read(found), end.nanos());
     }
-    all_are_readable(reach, end.scale.features.buckets()).await
+    let buckets = end.scale.features.buckets().filter(|name| !mirror::was_never_added(end.watch, name));
+    all_are_readable(reach, buckets).await
 }
 
 /// Reads every version of these buckets, and looks for all its replicas or shards. Returns the blobs.

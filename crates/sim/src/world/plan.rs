@@ -169,11 +169,6 @@ impl Features {
         self.coding.as_ref()?.hardship
     }
 
-    /// Whether a feature would wait for years after a write at a future time, as `docs/clocks.md` admits.
-    fn awaits_dates(&self) -> bool {
-        self.delivery || self.mirror || self.limited_jobs
-    }
-
     /// Whether any job runs on gateways.
     pub fn has_jobs(&self) -> bool {
         self.key_percent.is_some()
@@ -311,8 +306,8 @@ impl Scale {
         if scale.features.import && scale.features.catches_up_import {
             scale.ending = Ending::Complete;
         }
-        // Orphans that were written during a jump wait for their date, too.
-        scale.features.clock_jumps &= !scale.features.awaits_dates() && scale.ending == Ending::Complete;
+        // Queue messages and orphans that were written during a jump wait for their date (`docs/clocks.md`).
+        scale.features.clock_jumps &= !scale.features.delivery && scale.ending == Ending::Complete;
         // The tests of mutants rely on certain seeds.
         scale.features.grouping = Grouping::draw(seed, groups.or(mutant.map(|_| NonZeroU16::MIN)));
         if scale.features.grouping.is_some_and(|grouping| grouping.skips_upgrade) && !scale.features.splits {
@@ -415,16 +410,13 @@ mod tests {
                 it.grouping.is_some(),
             ];
             let operations = [it.rescue.is_some(), it.small_disks, it.disks_per_process > 1, it.limited_jobs];
-            [
-                &jobs[..],
-                &data,
-                &operations,
-                &[it.feed, it.delivery, it.snapshots, it.namesakes, it.revocations],
-            ]
-            .concat()
+            let exclusive = [it.delivery, it.clock_jumps];
+            let others = [it.feed, it.snapshots, it.namesakes, it.revocations];
+            [&exclusive[..], &jobs, &data, &operations, &others].concat()
         };
         let seeds: Vec<Vec<bool>> = (0..200).map(features).collect();
-        for one in 0..seeds[0].len() {
+        // Only the first two exclude each other.
+        for one in 2..seeds[0].len() {
             for other in 0..one {
                 assert!(
                     seeds.iter().any(|has| has[one] && has[other]),

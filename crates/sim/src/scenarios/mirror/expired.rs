@@ -26,7 +26,8 @@ fn reader(watch: &Watch, mirror: &str) -> Option<ReaderRecord> {
     rows.load(&keys::reader(bucket, &source.reader))
 }
 
-/// What is wrong with an expired mirror, if anything. It must show an error, and have the source's versions up to its position.
+/// What is wrong with an expired or waiting mirror, if anything. It must show an error, and have the source's versions up to its
+/// position.
 pub(super) async fn flaw(source: &Session, mirror: &Session) -> Result<Option<String>, S3Error> {
     let Session { objects, bucket, .. } = mirror;
     let (route, (status, _)) =
@@ -34,7 +35,7 @@ pub(super) async fn flaw(source: &Session, mirror: &Session) -> Result<Option<St
     let (theirs, ours) = (versions(source).await?, versions(mirror).await?);
     let is_failing = status.record.link.as_ref().is_some_and(|link| link.error.is_some());
     if !is_failing || theirs.iter().any(|version| version.1 <= status.sequence && !ours.contains(version)) {
-        return Ok(Some(format!("the expired {status:?} has {ours:?}, and its source {theirs:?}")));
+        return Ok(Some(format!("the stopped {status:?} has {ours:?}, and its source {theirs:?}")));
     }
     // What it has staged stays until an operator promotes it, which does the same.
     let guard = |command: CommandBody, _: u64| command.with(Guard::Mirroring);

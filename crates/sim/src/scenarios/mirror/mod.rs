@@ -5,6 +5,9 @@
 
 mod expired;
 pub(super) mod link;
+mod waiting;
+
+pub use waiting::{is_waiting, was_never_added};
 
 use super::CLIENT;
 use super::job_client::JobClient;
@@ -23,6 +26,7 @@ use expired::has_expired;
 use http::Method;
 use std::cell::Cell;
 use tokio::time::sleep;
+use waiting::{is_futile, was_never_promoted};
 
 /// The mirror of the clients' bucket.
 pub const BUCKET: &str = "mirrored";
@@ -63,13 +67,14 @@ async fn add_target(session: &Session) -> Result<(), S3Error> {
     Ok(())
 }
 
-/// Returns once the mirror is open, and the readers that failed attempts have reported as left are removed.
-async fn add(host: &Gateway, mirror: &Session, of: &str) {
+/// Returns true once the mirror is open, or false if waiting for that is futile. Either way, it removes the readers that failed
+/// attempts have reported as left.
+async fn add(host: &Gateway, mirror: &Session, of: &str) -> bool {
     let (api, objects) = (JobClient::new(host, mirror), &mirror.objects);
     let (prefix, mut left) = (format!("mirror.{}.", mirror.bucket), Vec::<String>::new());
-    let own = loop {
+    let (is_open, own) = loop {
         match api.mirror(Method::GET, "action=show").await {
-            Ok(Mirror { open: true, reader, .. }) => break reader,
+            Ok(Mirror { open: true, reader, .. }) => break (true, reader),
             Ok(Mirror { reader, .. }) if has_expired(&host.plan.watch, mirror) => {
                 left.extend(reader);
                 let discarded = api.mirror(Method::POST, "action=discard").await;
@@ -79,7 +84,11 @@ async fn add(host: &Gateway, mirror: &Session, of: &str) {
                     discarded.map(drop)
                 ));
             }
+            Ok(Mirror { reader, .. }) if is_futile(host, of) => break (false, reader),
             Err(error) if error.code == ErrorCode::NoSuchBucket => {
+                if is_futile(host, of) {
+                    break (false, None);
+                }
                 let added =
                     api.mirror(Method::POST, &format!("action=add&target={TARGET}&of={of}&keep=0")).await;
                 if let Err(error) = &added {
@@ -105,6 +114,7 @@ async fn add(host: &Gateway, mirror: &Session, of: &str) {
         let source = mirror.in_bucket(of);
         host.retry(async || remove_reader(&source, reader).await).await;
     }
+    is_open
 }
 
 async fn remove_reader(source: &Session, reader: &str) -> Result<(), S3Error> {
@@ -121,10 +131,9 @@ async fn change_places(host: &Gateway, session: &Session) {
     host.retry(async || primary.enable_versioning().await).await;
     let (is_open, is_over) = (Cell::new(false), Cell::new(false));
     let handover = async {
-        add(host, standby, PAIR[0]).await;
-        is_open.set(true);
+        is_open.set(add(host, standby, PAIR[0]).await);
         sleep(5 * PAUSE).await;
-        let is_promoted = hand_over(host, primary, standby).await;
+        let is_promoted = is_open.get() && hand_over(host, primary, standby).await;
         sleep(5 * PAUSE).await;
         is_over.set(true);
         is_promoted
@@ -147,7 +156,8 @@ async fn change_places(host: &Gateway, session: &Session) {
     };
     let (is_promoted, ()) = tokio::join!(handover, traffic);
 
-    let mut last = host.retry(async || versions(standby).await).await;
+    let mut last =
+        if is_open.get() { host.retry(async || versions(standby).await).await } else { Vec::new() };
     if is_promoted {
         host.oracle.saw("mirror promoted");
     } else {
@@ -167,21 +177,29 @@ async fn change_places(host: &Gateway, session: &Session) {
     }
 }
 
-/// Promotes a mirror as planned. Gives up, and returns false, if it has expired.
+/// Promotes a mirror as planned. Gives up, and returns false, if it has expired or the attempt is futile.
 async fn hand_over(host: &Gateway, primary: &Session, standby: &Session) -> bool {
     let demote = format!("action=demote&target={TARGET}&of={}", PAIR[1]);
     for (session, query) in [(primary, demote.as_str()), (standby, "action=promote")] {
         let api = JobClient::new(host, session);
         let attempt = async || match api.mirror(Method::POST, query).await {
-            Err(_) if has_expired(&host.plan.watch, standby) => Ok(false),
+            Err(_) if has_expired(&host.plan.watch, standby) || is_futile(host, PAIR[0]) => Ok(false),
             reply => reply.map(|_| true),
         };
         if !host.retry(attempt).await {
-            host.note(format_args!("{} has expired, and is not promoted", standby.bucket));
+            let why = if has_expired(&host.plan.watch, standby) { "has expired" } else { "must wait" };
+            host.note(format_args!("{} {why}, and is not promoted", standby.bucket));
             return false;
         }
     }
     true
+}
+
+/// Writes to whichever of the pair takes writes. A mirror that has kept the horizon of a jump would refuse that change.
+pub async fn write_to_pair(session: &Session) {
+    for session in PAIR.map(|name| session.in_bucket(name)) {
+        let _ = session.put(&key(0), session.new_value(VALUE_BYTES_MAX), &session.options(CLIENT)).await;
+    }
 }
 
 /// How a mirror differs from its source, or what it still has to release, if anything.
@@ -189,8 +207,12 @@ async fn hand_over(host: &Gateway, primary: &Session, standby: &Session) -> bool
 /// # Errors
 /// A request failed.
 pub async fn unmirrored(session: &Session, watch: &Watch) -> Result<Option<String>, S3Error> {
-    let pair = if has_expired(watch, &session.in_bucket(PAIR[1])) { PAIR } else { [PAIR[1], PAIR[0]] };
+    let is_unpromoted = has_expired(watch, &session.in_bucket(PAIR[1])) || was_never_promoted(watch);
+    let pair = if is_unpromoted { PAIR } else { [PAIR[1], PAIR[0]] };
     for names in [[clients::BUCKET, BUCKET], pair] {
+        if was_never_added(watch, names[1]) {
+            continue;
+        }
         let [source, mirror] = &names.map(|name| session.in_bucket(name));
         let status = async |session: &Session| {
             let asked = session
@@ -204,6 +226,13 @@ pub async fn unmirrored(session: &Session, watch: &Watch) -> Result<Option<Strin
                 return Ok(Some(flaw));
             }
             session.oracle.saw("mirror expired");
+        } else if is_waiting(watch, names[1]) {
+            if let Some(flaw) = expired::flaw(source, mirror).await? {
+                return Ok(Some(flaw));
+            }
+            session.oracle.saw("mirror waited for a future date");
+            // The source keeps what it has removed since, and each attempt stages data again.
+            continue;
         } else {
             let (theirs, ours) = (versions(source).await?, versions(mirror).await?);
             if theirs != ours {
