@@ -1,7 +1,9 @@
 //! What a sweep of seeds must bring about. Checks pass trivially for a feature that never runs.
 
+use crate::oracle::Oracle;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
+use tracing::{Event, Metadata, Subscriber, span};
 
 /// Events that runs count with [`Oracle::saw`](crate::oracle::Oracle::saw), each of which some seed must reach.
 const REQUIRED: &[&str] = &[
@@ -137,6 +139,13 @@ const RARE: &[&str] = &[
     "upload copied between groups",
 ];
 
+/// Events that a sweep only counts. So few seeds can reach them that one part of a long sweep, 250 seeds, may miss them.
+const COUNTED: &[&str] = &["batch job ran during a jump", "mirror met a jump", "time caught up with a group"];
+
+fn all_events() -> impl Iterator<Item = &'static str> {
+    REQUIRED.iter().chain(COUNTED).copied()
+}
+
 /// The events that a sweep must reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Events {
@@ -146,29 +155,30 @@ pub enum Events {
     All,
 }
 
-/// How often the runs of a sweep reached each required event.
+/// How often the runs of a sweep reached each event.
 #[derive(Debug)]
-pub struct Coverage([AtomicU64; REQUIRED.len()]);
+pub struct Coverage([AtomicU64; REQUIRED.len() + COUNTED.len()]);
 
 impl Default for Coverage {
     fn default() -> Coverage {
-        Coverage([const { AtomicU64::new(0) }; REQUIRED.len()])
+        Coverage([const { AtomicU64::new(0) }; REQUIRED.len() + COUNTED.len()])
     }
 }
 
 impl Coverage {
     /// Adds the counts in what a run printed.
     pub fn add(&self, output: &str) {
-        for (event, total) in REQUIRED.iter().zip(&self.0) {
+        for (event, total) in all_events().zip(&self.0) {
             let rest = output.split_once(&format!("{event:?}: ")).map_or("", |(_, rest)| rest);
             let count = rest.split([',', '}']).next().and_then(|count| count.parse().ok());
             total.fetch_add(count.unwrap_or(0), Ordering::Relaxed);
         }
     }
 
-    /// The events that no run has reached.
+    /// The required events that no run has reached.
     pub fn missing(&self, events: Events) -> Vec<&'static str> {
-        let is_required = |event: &&str| events == Events::All || !RARE.contains(event);
+        let is_required =
+            |event: &&str| !COUNTED.contains(event) && (events == Events::All || !RARE.contains(event));
         self.totals()
             .filter(|(event, total)| *total == 0 && is_required(event))
             .map(|(event, _)| event)
@@ -176,12 +186,56 @@ impl Coverage {
     }
 
     fn totals(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        REQUIRED.iter().zip(&self.0).map(|(event, total)| (*event, total.load(Ordering::Relaxed)))
+        all_events().zip(&self.0).map(|(event, total)| (event, total.load(Ordering::Relaxed)))
     }
 }
 
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_map().entries(self.totals()).finish()
+    }
+}
+
+/// Counts the events that only the product sees. Its log gives them their `name:`.
+pub(crate) struct LoggedEvents(pub(crate) Oracle);
+
+impl Subscriber for LoggedEvents {
+    // No span may be enabled: that would add a header to calls between nodes, and change the run.
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        metadata.is_event() && all_events().any(|event| event == metadata.name())
+    }
+
+    fn event(&self, event: &Event<'_>) {
+        self.0.saw(event.metadata().name());
+    }
+
+    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
+        span::Id::from_u64(1)
+    }
+
+    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
+
+    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
+
+    fn enter(&self, _: &span::Id) {}
+
+    fn exit(&self, _: &span::Id) {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_named_log_line_is_counted_and_not_required() {
+        let (oracle, coverage) = (Oracle::default(), Coverage::default());
+        tracing::subscriber::with_default(LoggedEvents(oracle.clone()), || {
+            tracing::info!(name: "time caught up with a group", "any text");
+            tracing::info!("a line without a name");
+        });
+        assert_eq!(oracle.counts().len(), 1);
+        coverage.add(&format!("{:?}", oracle.counts()));
+        assert!(coverage.totals().any(|total| total == ("time caught up with a group", 1)));
+        assert_eq!(coverage.missing(Events::All), REQUIRED);
     }
 }

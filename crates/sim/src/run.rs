@@ -1,5 +1,6 @@
 //! One run: a seed, from nothing to a verdict.
 
+use crate::coverage::LoggedEvents;
 use crate::determinism;
 use crate::faults::last_jump::{self, RETURN_LIMIT};
 use crate::faults::{DiskPace, Trouble, below, forming};
@@ -75,6 +76,8 @@ pub fn run(seed: u64, mutant: Option<Mutant>, groups: Option<NonZeroU16>) -> Rep
     let (delays, of_disks) = (random.fork(), pace.clone());
     let _one = OneThread::begin(move || of_disks.next(&delays));
     let mut run = Run::new(Cluster::start(seed, scale.clone(), mutant, &random.fork()), seed);
+    // This fails if `--log` has taken the product's events.
+    let _ = tracing::subscriber::set_global_default(LoggedEvents(run.cluster.oracle.clone()));
     let verdict =
         run.all(&random, pace.clone()).and_then(|()| run.restore(&pace)).and_then(|()| run.jump_clocks());
     let cluster = &run.cluster;

@@ -136,7 +136,11 @@ impl Group {
                 tracing::info!(group, "the clock was confirmed; the store's time follows it");
             }
             (AdjustTime::CatchUp(_), Ok(_)) => {
-                tracing::info!(group, "a further group was ahead; the store's time has caught up with it");
+                tracing::info!(
+                    name: "time caught up with a group",
+                    group,
+                    "a further group was ahead; the store's time has caught up with it"
+                );
             }
         }
     }

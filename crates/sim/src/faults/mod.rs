@@ -291,6 +291,7 @@ impl Trouble {
             Fault::Jump(_) => {
                 if !cluster.is_in_the_present() {
                     cluster.oracle.saw("store followed a clock jump");
+                    cluster.count_work_during_jump();
                 }
                 // A group returns to a time at which the deadlines of all earlier commands have passed.
                 cluster.time.excuse_lead(Command::LIFETIME_MILLIS_MAX);

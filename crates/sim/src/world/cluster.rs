@@ -18,7 +18,7 @@ use crate::tenants::Tenants;
 use crate::trace::Trace;
 use crate::watch::Watch;
 use esker_env::{Random as _, SeededRandom};
-use esker_index::query::{GetGroupClock, GetTopology, NodeRecord, Topology};
+use esker_index::query::{GetGroupClock, GetTopology, ListMirrors, NodeRecord, Topology};
 use esker_node::settings::Beginning;
 use esker_rpc::AdminRequest;
 use esker_types::{FormatLevel, GroupId, NodeId};
@@ -284,6 +284,18 @@ impl Cluster {
     /// Whether no group has kept the time of a jump.
     pub fn is_in_the_present(&self) -> bool {
         self.newest_rows().all(|rows| !self.time.is_far_ahead(rows.time()))
+    }
+
+    /// Counts the batch jobs and the mirrors in the groups that have followed a jump.
+    pub fn count_work_during_jump(&self) {
+        for rows in self.newest_rows().filter(|rows| self.time.is_far_ahead(rows.time())) {
+            if rows.batch_jobs().iter().any(|job| self.time.is_far_ahead(job.leased_until)) {
+                self.oracle.saw("batch job ran during a jump");
+            }
+            if rows.ask(&ListMirrors {}).is_ok_and(|mirrors| !mirrors.is_empty()) {
+                self.oracle.saw("mirror met a jump");
+            }
+        }
     }
 
     /// Whether all groups would notice a jump, which they do from format level 6 on.
