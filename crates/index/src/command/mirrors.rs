@@ -5,6 +5,7 @@ use super::CommandBody;
 use super::family::{Payload, command, family};
 use crate::apply::mirrors::{self, steps};
 use crate::apply::{Applied, Context};
+use crate::clock::agree;
 use crate::codec::wire;
 use crate::records::{
     CopiedItem, CopyNext, InitialSettings, MirrorSource, MirroredChange, Position, SourceCheck, SourceState,
@@ -210,6 +211,24 @@ wire! { enum MirrorStep {
     3 => Copy { items, next },
     4 => Replay { after, changes, source_sequence, horizon },
 } }
+
+impl MirrorStep {
+    /// What a worker proposes at its cluster's time `now`: this step, without a horizon that comes from a jump of the clock.
+    ///
+    /// The source's time may have been set back since the page was read. Even capped by the mirror's time, such a horizon would
+    /// refuse for good what the source has written in between.
+    #[must_use]
+    pub fn credible_at(mut self, now: Timestamp) -> MirrorStep {
+        if let MirrorStep::Replay { horizon: Some(horizon), .. } = &mut self
+            && *horizon > now
+            && !agree(*horizon, now)
+        {
+            // Not `None`: reaching the feed's end still clears the mirror's error.
+            *horizon = Timestamp(0);
+        }
+        self
+    }
+}
 
 impl Payload for AdvanceMirror {
     const NUMBER: u8 = 192;

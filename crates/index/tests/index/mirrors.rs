@@ -242,6 +242,47 @@ fn a_mirror_follows_again_after_a_jump_of_both_clocks_is_corrected() {
     assert_equal(&pair);
 }
 
+#[test]
+fn a_page_that_is_read_during_a_jump_and_committed_after_it_blocks_no_later_change() {
+    for has_mirror_jumped in [true, false] {
+        let mut pair = Pair::following(versioned(&["a"]), 0);
+        let real = pair.mirror.now;
+        pair.source.now = real.plus_millis(3 * DAY_MILLIS);
+        if has_mirror_jumped {
+            pair.mirror.now = pair.source.now;
+        }
+        pair.report();
+        let page = pair.next_step(1);
+        for group in [&mut pair.source, &mut pair.mirror] {
+            group.run(AdjustTime::Confirm(real).into()).expect("it is applied");
+            group.now = real.plus_millis(600_000);
+        }
+        pair.write([stored("b", 2)]);
+        pair.wait(1_000);
+
+        let mut credulous = pair.clone();
+        credulous.mirror.run(advance(page.clone())).expect("it is applied");
+        assert_eq!(credulous.step(1), Err(Refusal::Malformed));
+
+        let step = page.credible_at(pair.mirror.now);
+        pair.mirror.run(advance(step)).expect("it is applied");
+        pair.catch_up();
+        assert_equal(&pair);
+    }
+}
+
+#[test]
+fn the_horizon_of_a_source_that_is_minutes_ahead_or_days_behind_is_credible() {
+    let mut pair = Pair::following(versioned(&["a"]), 0);
+    let before = pair.source.now;
+    pair.wait(15 * 60_000);
+    pair.report();
+    let page = pair.next_step(1);
+    for now in [before, before.plus_millis(3 * DAY_MILLIS)] {
+        assert_eq!(page.clone().credible_at(now), page);
+    }
+}
+
 // changes 17
 #[test]
 fn a_copy_shares_data_and_opens_whichever_side_has_encrypted_its_original() {

@@ -189,6 +189,8 @@ struct Log {
 impl Log {
     /// Returns the place of the item that was refused, and why.
     async fn commit(&self, step: MirrorStep) -> Result<Option<(usize, Refusal)>, S3Error> {
+        // Judged by the time that also gives the command its deadline, which is refused if that time is set back meanwhile.
+        let step = step.credible_at(self.all.objects.now());
         let command = AdvanceMirror { bucket: self.route.bucket, claim: self.claim, step };
         match self.all.propose(self.route, command).await.map_err(s3_error)? {
             Done::Batch { outcomes } => {
