@@ -105,6 +105,21 @@ fn a_lease_keeps_others_out_until_it_ends() {
 }
 
 #[test]
+fn a_lease_from_a_jump_of_the_clock_ends_when_the_time_is_set_back() {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Enabled);
+    group.run(create().into()).expect("it is created");
+    let real = group.now;
+    group.now = real.plus_millis(3 * DAY_MILLIS);
+    change(&mut group, Lease(1)).expect("it is free");
+    group.run(AdjustTime::Confirm(real).into()).expect("the time is set back");
+    group.now = real.plus_millis(600_000);
+    change(&mut group, Lease(2)).expect("the lease was misdated");
+    assert_eq!(change(&mut group, Lease(1)), Err(Refusal::WrongBatchStatus));
+    let lagging = Timestamp::from_millis(group.now.millis() - 5_000);
+    assert!(!job(&group).is_free_for(1, lagging));
+}
+
+#[test]
 fn no_task_takes_effect_before_confirmation_or_after_cancellation() {
     assert_eq!(suspended(1).run(task(0, "source")), Err(Refusal::WrongBatchStatus));
     let mut group = active(1);

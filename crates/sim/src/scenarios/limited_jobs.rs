@@ -7,14 +7,12 @@ use super::job_client::JobClient;
 use crate::clients::Session;
 use crate::clients::content::value_of;
 use crate::clients::s3::{Failure, Reply, S3Client};
-use crate::invariants::MachineRows;
 use crate::tenants::admin::{keys_in, new_name};
-use crate::world::gateway::{Gateway, PAUSE, await_level};
+use crate::world::gateway::{PAUSE, await_level};
 use esker_checker::Value;
 use esker_client::{Method, Request};
 use esker_index::query::VersionEntry;
-use esker_s3::batch::JobId;
-use esker_types::{FormatLevel, GroupId, ObjectKey};
+use esker_types::{FormatLevel, ObjectKey};
 use serde_json::json;
 use std::collections::BTreeMap;
 use tokio::time::sleep;
@@ -49,7 +47,7 @@ pub(super) async fn run(root: &S3Client, session: &Session) {
         .await
     };
     let ((), manifest, user) = tokio::join!(fill, put_manifest, host.retry(async || create_user(root).await));
-    // If a task fails because no replica delivers its source, or the job is stranded, the user starts another one.
+    // A task fails if no replica delivers its source, and the user then starts another job.
     for folder in (0..).map(|round| format!("copy-{round}/")) {
         let job = copy(&user, session, manifest.header("etag"), &folder).await;
         match judge_copies(&job, &objects, &folder, &host.retry(async || session.versions().await).await) {
@@ -74,7 +72,7 @@ async fn create_user(root: &S3Client) -> Result<S3Client, Failure> {
     Ok(root.signing_with(Some(keys_in(&root.iam("CreateAccessKey", &[("UserName", &name)]).await?))))
 }
 
-/// Returns the job's description once it has ended or is stranded. Its token keeps a repeated request from starting a second one.
+/// Returns the job's description once it has ended. Its token keeps a repeated request from starting a second one.
 async fn copy(user: &S3Client, session: &Session, manifest_tag: &str, folder: &str) -> Reply {
     let account = session.objects.first_account().id.to_string();
     let document = format!(
@@ -91,35 +89,19 @@ async fn copy(user: &S3Client, session: &Session, manifest_tag: &str, folder: &s
     };
     let created =
         user.host.retry(async || user.send(request(Method::POST, "").body(document.clone())).await).await;
-    let id = created.element("JobId");
-    let path = format!("/{id}");
+    let path = format!("/{}", created.element("JobId"));
     loop {
         sleep(2 * PAUSE).await;
         let job = user.host.retry(async || user.send(request(Method::GET, &path)).await).await;
-        if has_ended(&job) || is_stranded(&user.host, &id) {
+        let status = job.element("Status");
+        if status == "Complete" || status == "Failed" {
             user.host.note(format_args!(
-                "the batch job for {folder} is {}: {:?}",
-                job.element("Status"),
+                "the batch job for {folder} is {status}: {:?}",
                 job.elements("FailureReason")
             ));
             return job;
         }
     }
-}
-
-fn has_ended(job: &Reply) -> bool {
-    matches!(job.element("Status").as_str(), "Complete" | "Failed")
-}
-
-/// Whether the faults are over, and the job still has a lease from a jump. If the holder was killed, the job waits for that
-/// date (`docs/clocks.md`).
-fn is_stranded(host: &Gateway, id: &str) -> bool {
-    let is_leased = |rows: MachineRows| {
-        let job = rows.batch_jobs().into_iter().find(|job| JobId::parse(id) == Some(JobId(job.id.number)));
-        job.is_some_and(|job| rows.is_future(job.leased_until))
-    };
-    !*host.go_on.borrow()
-        && MachineRows::newest(&host.plan.watch.machines(), GroupId::DIRECTORY).is_some_and(is_leased)
 }
 
 /// Each task that succeeded has made one copy, of an object that the user may read. Returns whether all of those were copied.
@@ -140,8 +122,6 @@ fn judge_copies(
     }
     match job.element("NumberOfTasksSucceeded").parse::<u64>().unwrap_or(0) {
         counted if counted == copies => Ok(left.is_empty()),
-        // A further group makes a copy before group 0 counts it.
-        counted if counted < copies && !has_ended(job) => Ok(false),
         counted => Err(format!("it counts {counted} copies, and made {copies}")),
     }
 }
