@@ -5,11 +5,9 @@ use crate::clients::Session;
 use crate::faults::DISK_FULL;
 use crate::invariants::MachineRows;
 use crate::watch::Watch;
-use esker_index::command::{CommandBody, Guard};
 use esker_index::keys;
 use esker_index::query::GetMirror;
 use esker_index::records::{MirrorRecord, ReaderRecord, ReaderState};
-use esker_objects::fill::Filler;
 use esker_s3::S3Error;
 
 /// False unless a disk was full, since nothing else excuses it. It reads the machines' rows, which takes no time.
@@ -30,15 +28,11 @@ fn reader(watch: &Watch, mirror: &str) -> Option<ReaderRecord> {
 /// position.
 pub(super) async fn flaw(source: &Session, mirror: &Session) -> Result<Option<String>, S3Error> {
     let Session { objects, bucket, .. } = mirror;
-    let (route, (status, _)) =
-        objects.ask(bucket, |bucket| GetMirror { bucket, with_settings: false }).await?;
+    let (_, (status, _)) = objects.ask(bucket, |bucket| GetMirror { bucket, with_settings: false }).await?;
     let (theirs, ours) = (versions(source).await?, versions(mirror).await?);
     let is_failing = status.record.link.as_ref().is_some_and(|link| link.error.is_some());
     if !is_failing || theirs.iter().any(|version| version.1 <= status.sequence && !ours.contains(version)) {
         return Ok(Some(format!("the stopped {status:?} has {ours:?}, and its source {theirs:?}")));
     }
-    // What it has staged stays until an operator promotes it, which does the same.
-    let guard = |command: CommandBody, _: u64| command.with(Guard::Mirroring);
-    Filler { objects, bucket: &status.name, route, guard: &guard }.abort_uploads().await?;
     Ok(None)
 }

@@ -15,10 +15,11 @@ use crate::clients::{self, Session, key};
 use crate::watch::Watch;
 use crate::world::gateway::{Gateway, PAUSE, await_level};
 use esker_client::api::mirrors::Mirror;
-use esker_index::command::{ReaderChange, SealBucket, TargetChange};
+use esker_index::command::{CommandBody, Guard, ReaderChange, SealBucket, TargetChange};
 use esker_index::query::{GetMirror, VersionEntry};
 use esker_index::records::{ObjectRecord, VersionBody, VersionRecord};
 use esker_objects::feed::ReaderCaller;
+use esker_objects::fill::Filler;
 use esker_objects::targets::target_id;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, ObjectKey, Sequence};
@@ -202,6 +203,16 @@ pub async fn write_to_pair(session: &Session) {
     }
 }
 
+/// What a waiting mirror has staged stays until an operator promotes it, which does the same.
+async fn abort_staged(mirror: &Session) -> Result<(), S3Error> {
+    let Session { objects, bucket, .. } = mirror;
+    let (route, (status, _)) =
+        objects.ask(bucket, |bucket| GetMirror { bucket, with_settings: false }).await?;
+    let guard = |command: CommandBody, _: u64| command.with(Guard::Mirroring);
+    Filler { objects, bucket: &status.name, route, guard: &guard }.abort_uploads().await?;
+    Ok(())
+}
+
 /// How a mirror differs from its source, or what it still has to release, if anything.
 ///
 /// # Errors
@@ -230,6 +241,7 @@ pub async fn unmirrored(session: &Session, watch: &Watch) -> Result<Option<Strin
             if let Some(flaw) = expired::flaw(source, mirror).await? {
                 return Ok(Some(flaw));
             }
+            abort_staged(mirror).await?;
             session.oracle.saw("mirror waited for a future date");
             // The source keeps what it has removed since, and each attempt stages data again.
             continue;
