@@ -74,7 +74,9 @@ impl LocalClient {
     pub async fn sign_out(&self, session: &ConsoleSession<'_>) -> Result<(), S3Error> {
         let core = &self.service.core;
         core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
-        core.identities.update(|directory| ((), directory.sign_out(session, core.now()))).await
+        // This also removes outdated sign-outs, whose sessions would be valid again once a jump of the clock is corrected.
+        let now = core.metadata.expiry_time(GroupId::DIRECTORY).await?;
+        core.identities.update(|directory| ((), directory.sign_out(session, now))).await
     }
 
     /// The ARN of one of the first account's roles, and how many seconds its sessions may last.

@@ -3,6 +3,8 @@
 use crate::forms::Form;
 use crate::support::people::{call, put_document, put_policy, user};
 use crate::support::{Keys, Reply, World};
+use esker_iam::ConsoleSession;
+use esker_index::command::AdjustTime;
 use esker_types::FormatLevel;
 use serde_json::json;
 use std::time::Duration;
@@ -63,4 +65,16 @@ async fn a_date_condition_must_hold_by_both_times() {
         world.get("/bucket").signed_by(&anna).send().await.expect(status);
         call(&world, "Action=ListUsers", Some(&anna)).await.expect(status);
     }
+}
+
+#[tokio::test]
+async fn a_sign_out_during_a_jump_forgets_no_earlier_one() {
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
+    world.metadata.apply(AdjustTime::Tick);
+    let session = |holder| ConsoleSession { holder, id: 1, began: world.objects.now() };
+    let anna = session("anna");
+    world.local.sign_out(&anna).await.unwrap();
+    world.clock.advance(Duration::from_secs(3 * 86_400));
+    world.local.sign_out(&session("bob")).await.unwrap();
+    assert!(world.local.is_signed_out(&anna));
 }

@@ -113,6 +113,11 @@ impl FakeMetadata {
         self.index.raise_level_to(level);
     }
 
+    /// Applies a command to group 0.
+    pub fn apply(&self, command: impl Into<CommandBody>) {
+        self.index.apply(GroupId::DIRECTORY, command.into()).unwrap();
+    }
+
     /// Opens a further group, in which a bucket of this name will be created. Raises the format level.
     pub fn reserve_group(&self, bucket: &str) {
         let run = |group, body| drop(self.index.apply(group, body).unwrap());

@@ -5,7 +5,9 @@ use super::source::FakeSource;
 use super::{FakeMetadata, FakeStorage};
 use async_trait::async_trait;
 use esker_env::{Clock, Load, ManualClock, OsRandom};
-use esker_gateway::{Components, Gateway, Health, Listeners, Probe, RootCredentials, SecretKey, Settings};
+use esker_gateway::{
+    Components, Gateway, Health, Listeners, LocalClient, Probe, RootCredentials, SecretKey, Settings,
+};
 use esker_iam::IdentityKey;
 use esker_jobs::{Jobs, NetworkSinks, UserJobComponents};
 use esker_objects::Objects;
@@ -67,6 +69,7 @@ pub struct World {
     pub source: FakeSource,
     pub removals: Arc<Removals>,
     pub objects: Arc<Objects>,
+    pub local: LocalClient,
     pub clock: Arc<ManualClock>,
     pub address: SocketAddr,
     pub console: SocketAddr,
@@ -138,7 +141,7 @@ impl World {
         };
         let shutdown = CancellationToken::new();
         let gateway = Gateway::new(components, settings);
-        let objects = gateway.objects();
+        let (objects, local) = (gateway.objects(), gateway.local_client());
         let (source, removals) = (FakeSource::default(), Arc::new(Removals::default()));
         let components = UserJobComponents {
             objects: gateway.objects(),
@@ -157,6 +160,7 @@ impl World {
             source,
             removals,
             objects,
+            local,
             clock,
             address,
             console: console_address,
