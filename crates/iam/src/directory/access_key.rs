@@ -10,6 +10,8 @@ use std::sync::{Arc, PoisonError, RwLock, Weak};
 
 /// How long after a recorded use of a key the next one is recorded.
 const USE_PERIOD_SECONDS: u64 = 3_600;
+/// A recorded use that is further ahead comes from a wrong clock. No gateway reports its uses this late.
+const USE_AHEAD_SECONDS_MAX: u64 = 24 * 3_600;
 
 /// The ceiling of a service key without a policy. Like any ceiling, it rules out changes of identities.
 const EVERYTHING: &str = r#"{"Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}"#;
@@ -74,7 +76,9 @@ impl AccessKey {
 
     /// Whether a use at this time is worth a change of its row.
     pub fn is_use_news(&self, at: Timestamp) -> bool {
-        self.row.used.as_ref().is_none_or(|last| at.seconds() >= last.at.0 + USE_PERIOD_SECONDS)
+        self.row.used.as_ref().is_none_or(|last| {
+            at.seconds() >= last.at.0 + USE_PERIOD_SECONDS || last.at.0 > at.seconds() + USE_AHEAD_SECONDS_MAX
+        })
     }
 
     /// The change that records a use, if that is news. Like every change, it fits only this version of the directory.

@@ -308,6 +308,10 @@ fn level_4_records_the_use_of_a_key_once_an_hour() {
     assert!(row.ends_with(r#"","used":{"at":1780315200,"service":"s3"}}"#), "{row}");
     world.directory.apply(9, [change]).expect("it can be read");
     assert!(record(&world, 3_599).is_none() && record(&world, 3_600).is_some());
+
+    let in_a_jump = record(&world, 100_000).expect("a later use");
+    world.directory.apply(10, [in_a_jump]).expect("it can be read");
+    assert!(record(&world, 90_000).is_none() && record(&world, 0).is_some());
 }
 
 #[test]
