@@ -1,6 +1,10 @@
 //! What buckets hold, and how much they may.
 
-use crate::support::World;
+use crate::support::{World, parsed};
+use esker_index::command::SampleUsage;
+use esker_index::query::GetUsage;
+use esker_objects::route::BucketRef;
+use esker_types::{BucketName, FormatLevel};
 
 #[tokio::test]
 async fn a_write_beyond_the_quota_is_refused_and_a_deletion_never() {
@@ -21,4 +25,16 @@ async fn a_write_beyond_the_quota_is_refused_and_a_deletion_never() {
     assert!(usage.text().contains("\"prefixes\":[{\"prefix\":\"a/\",\"bytes\":4,"), "{}", usage.text());
     world.request("DELETE", "/counted?esker-quota=").send().await.expect(204);
     world.put("/counted/a/b", "12").send().await.expect(200);
+}
+
+#[tokio::test]
+async fn the_history_leaves_out_samples_from_the_future() {
+    let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
+    let name = BucketRef::by_name(&BucketName::parse("bucket").unwrap());
+    let bucket = world.objects.ask(&name, |bucket| GetUsage { bucket, limit: 1 }).await.unwrap().0.bucket;
+    for day in [world.objects.now(), world.objects.now().plus_millis(86_400_000)] {
+        world.metadata.apply(SampleUsage { bucket, day });
+    }
+    let usage = parsed(world.get("/bucket?esker-usage=").send().await);
+    assert_eq!(usage["history"].as_array().map(Vec::len), Some(1), "{usage}");
 }

@@ -3,6 +3,7 @@
 use super::super::OpContext;
 use crate::reply::{Reply, empty, json};
 use esker_client::api::{BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
+use esker_index::clock::is_far_ahead;
 use esker_index::command::PutBucketQuota;
 use esker_index::query::{Amount, GetMirror, GetUsage, GetUsageHistory, ListSnapshots, Usage, UsageReport};
 use esker_objects::route::BucketRef;
@@ -19,8 +20,9 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, 
     let mut usage = shown(report);
     if cx.core.metadata.level(route.group) >= FormatLevel::Four {
         let samples = cx.core.metadata.ask(route.group, GetUsageHistory { bucket: route.bucket }).await?.0;
-        usage.history =
-            samples.into_iter().map(|(day, bytes)| HeldOnDay { day: format_iso8601(day), bytes }).collect();
+        // A sample from a jump of the clock keeps its date.
+        let samples = samples.into_iter().filter(|(day, _)| !is_far_ahead(*day, cx.core.now()));
+        usage.history = samples.map(|(day, bytes)| HeldOnDay { day: format_iso8601(day), bytes }).collect();
     }
     if cx.core.metadata.level(route.group) >= FormatLevel::Five {
         let listed =
