@@ -62,3 +62,31 @@ impl LeaderJob for UsageHistory {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_cluster::topology::Topology;
+    use esker_env::Clock as _;
+    use esker_index::query::GetUsageHistory;
+    use esker_rpc::testing::{MemoryMetadata, sample};
+    use esker_types::BucketId;
+    use std::sync::Arc;
+
+    #[tokio::test]
+    async fn only_a_round_that_was_planned_during_a_jump_is_brought_forward() {
+        let (clock, group, bucket) = (sample::clock(), GroupId::DIRECTORY, BucketId(1));
+        let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
+        metadata.raise_level_to(FormatLevel::NEWEST);
+        metadata.apply(group, sample::open_bucket(bucket, "bucket").into()).expect("it is created");
+        let proposer = sample::proposer(metadata, clock.clone());
+        let (interval, calendar) = (Duration::ZERO, Calendar::default());
+        let mut job = UsageHistory { group, proposer, interval, calendar, due: None };
+        for (hours, samples) in [(24, 0), (25, 1)] {
+            job.due = Some(clock.now().plus_millis(hours * 3_600_000));
+            job.round(&ClusterView::new(Topology::default())).await.expect("the round succeeds");
+            let history = job.proposer.ask(group, GetUsageHistory { bucket }).await.expect("it answers");
+            assert_eq!(history.0.len(), samples);
+        }
+    }
+}

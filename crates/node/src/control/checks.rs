@@ -74,6 +74,7 @@ mod tests {
     use super::*;
     use crate::control::status::Group;
     use esker_env::ManualClock;
+    use esker_index::command::AdjustTime;
     use esker_rpc::testing::{Call, Fault, FaultyMetadata, MemoryMetadata};
     use esker_types::{FormatLevel, Timestamp};
     use std::sync::Arc;
@@ -95,6 +96,22 @@ mod tests {
             let Findings { warnings, unknown_loss } = check().await;
             assert_eq!(warnings.iter().filter(|it| it.contains("not known")).count(), 4, "{warnings:?}");
             assert!(unknown_loss.is_some());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_lead_is_reported_before_the_jump_that_caused_it() {
+        let now = Timestamp::from_millis(1_800_000_000_000);
+        let clock = Arc::new(ManualClock::new(now));
+        let metadata = MemoryMetadata::new(clock.clone());
+        metadata.raise_level_to(FormatLevel::Six);
+        clock.jump_to(now.plus_millis(3_600_000));
+        metadata.apply(GroupId::DIRECTORY, AdjustTime::Doubt(now).into()).expect("the jump is logged");
+        for (lag, expected) in [(0, "the clock jumped 60 minutes"), (3_600, "60 minutes ahead of the clock")]
+        {
+            clock.set_local_lag(std::time::Duration::from_secs(lag));
+            let warning = time::wrong_time(&metadata, &*clock).await.ok().flatten().expect("a warning");
+            assert!(warning.contains(expected), "{warning}");
         }
     }
 }
