@@ -102,8 +102,11 @@ impl LineageMark {
     }
 
     /// Notes the boot and device of the node that has just [advanced](Self::advance) it.
+    ///
+    /// A probation ends by `expiry_time`, which leaves out unconfirmed jumps of the clock. It begins at `now`: a clone of an
+    /// old snapshot starts in such a jump, and confirming that must not end it.
     #[must_use]
-    pub fn mounted(mut self, now: Timestamp, mount: &str) -> LineageMark {
+    pub fn mounted(mut self, now: Timestamp, expiry_time: Timestamp, mount: &str) -> LineageMark {
         let count = self.count();
         let Mounts { known, recent, cleared } = self.mounts.get_or_insert_default();
         // The first mount is on probation too: the store may have been cloned before it noted any.
@@ -114,7 +117,9 @@ impl LineageMark {
         known.retain(|other| other != mount);
         known.insert(0, mount.to_owned());
         known.truncate(DIRECTORIES_MAX);
-        while recent.first().is_some_and(|(_, since)| Timestamp(*since).plus_millis(PROBATION_MILLIS) <= now)
+        while recent
+            .first()
+            .is_some_and(|(_, since)| Timestamp(*since).plus_millis(PROBATION_MILLIS) <= expiry_time)
         {
             *cleared = recent.remove(0).0;
         }
@@ -184,6 +189,23 @@ impl LineageMark {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn neither_a_jump_of_the_clock_nor_its_confirmation_ends_a_probation() {
+        let day = |day: u64| Timestamp::from_millis(day * 86_400_000);
+        // Each backup has a day, and the day of the expiry time.
+        let is_on_probation = |backups: &[(u64, u64)]| {
+            let mut mark = LineageMark::new(ClusterId::from_bytes([0x11; 16]), 7);
+            for &(now, expiry) in backups {
+                mark = mark.advance(day(now), None, 0).mounted(day(now), day(expiry), "clone");
+            }
+            mark.may_share(None)
+        };
+        assert!(is_on_probation(&[(10, 10), (40, 17)]));
+        assert!(!is_on_probation(&[(10, 10), (41, 18)]));
+        assert!(is_on_probation(&[(40, 10), (47, 47)]));
+        assert!(!is_on_probation(&[(40, 10), (48, 48)]));
+    }
 
     #[test]
     fn an_inherited_mark_does_not_count() {

@@ -145,7 +145,8 @@ impl BackupService {
             let directory = self.directory_created.map(|created| (self.network.identity().node, created));
             mark = mark.replacing(row.map(|(_, value)| &value[..]));
             mark = mark.advance(self.proposer.now(), directory, self.proposer.entropy());
-            mark = mark.mounted(self.proposer.now(), &self.directory_mount);
+            let expiry_time = self.proposer.expiry_time(group).await.map_err(unavailable)?;
+            mark = mark.mounted(self.proposer.now(), expiry_time, &self.directory_mount);
         }
         if stored.as_ref() != Some(&mark) {
             let changes = vec![mark.row()];

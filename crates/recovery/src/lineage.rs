@@ -321,7 +321,7 @@ mod tests {
             let mut all = vec![first(1)];
             for (day, mount) in backups {
                 let last = next(all.last().unwrap(), day * 86_400_000_000, 0);
-                let mark = last.mark.clone().map(|mark| mark.mounted(last.time, mount));
+                let mark = last.mark.clone().map(|mark| mark.mounted(last.time, last.time, mount));
                 all.push(Lineage { name: day.to_string(), mark, ..last });
             }
             verdict(&Vec::from_iter(&all))
