@@ -6,7 +6,7 @@ use crate::support::source::URL;
 use crate::support::world::NOW;
 use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
 use esker_client::source::{Configuration, NULL_ID, SourceEncryption, SourceVersion};
-use esker_index::command::{CommandBody, FinishFilling, Guard, RecordLoss};
+use esker_index::command::{AdjustTime, CommandBody, FinishFilling, Guard, RecordLoss};
 use esker_index::query::ListJobs;
 use esker_index::records::{JobState, LossState};
 use esker_objects::key_ring::MasterKey;
@@ -14,9 +14,10 @@ use esker_objects::route::BucketRef;
 use esker_s3::ErrorCode;
 use esker_s3::md5::Md5;
 use esker_seal::{CipherKey, EncryptionMode};
-use esker_types::{BucketName, ETag, GroupId, ObjectKey, Timestamp};
+use esker_types::{BucketName, ETag, GroupId, ObjectKey, Retention, RetentionMode, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
+use std::time::Duration;
 
 const EMPTY: &str = "start&kind=empty&bucket=bucket";
 const SIZE: usize = 100_000;
@@ -132,6 +133,27 @@ async fn a_null_delete_marker_that_replaces_an_object_is_a_removal() {
     assert_done(import(&world, "copy", &["yes"]).await);
     world.get("/bucket/a").send().await.expect(404);
     assert_eq!(world.removals.take(), [("a".to_owned(), false)]);
+}
+
+// import 5
+#[tokio::test]
+async fn a_version_stays_locked_until_a_jump_of_the_clock_is_confirmed() {
+    let world = world().await;
+    world.metadata.apply(AdjustTime::Tick);
+    let versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+    let lock =
+        "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
+    let documents = [(Configuration::Versioning, versioning), (Configuration::ObjectLock, lock)];
+    world.source.contents().documents.extend(documents);
+    let retention = Retention { mode: RetentionMode::Compliance, until: NOW.plus_millis(86_400_000) };
+    world.source.contents().attachments.lock.retention = Some(retention);
+    assert_done(import(&world, "copy", &[]).await);
+
+    world.source.contents().keys.clear();
+    world.clock.advance(Duration::from_secs(3 * 86_400));
+    assert_paused(&import(&world, "copy", &[]).await, "the locked version");
+    world.metadata.apply(AdjustTime::Confirm(world.objects.now()));
+    assert_paused(&import(&world, "copy", &[]).await, "over 1 %");
 }
 
 // import 7

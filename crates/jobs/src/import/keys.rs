@@ -58,7 +58,7 @@ impl Pass<'_> {
                 .iter()
                 .filter_map(|(key, task)| Some((key.name.clone(), key.erased_by(*task)?.clone())))
                 .collect();
-            self.approve(&erased, removable)?;
+            self.approve(&erased, removable).await?;
         }
 
         let gone = Gone::default();

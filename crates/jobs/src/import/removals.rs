@@ -25,8 +25,13 @@ impl Gone {
 
 impl Pass<'_> {
     /// Pauses the job if these removals need a confirmation. `removable` is what is left of the job's 1 %.
-    pub(super) fn approve(&self, removals: &[Removal], removable: &mut u64) -> Result<(), Fault> {
-        let now = self.cx.filler.objects.clock.local_now();
+    pub(super) async fn approve(&self, removals: &[Removal], removable: &mut u64) -> Result<(), Fault> {
+        if removals.is_empty() {
+            return Ok(());
+        }
+        // The index checks no lock in a filling bucket.
+        let filler = self.cx.filler;
+        let now = filler.objects.metadata.expiry_time(filler.route.group).await?;
         if let Some(objection) = objection(removals, *removable, now).filter(|_| !self.cx.request.yes) {
             return Err(Fault::Item(format!(
                 "{objection} To remove the same here, repeat the command with --yes."
@@ -43,7 +48,7 @@ impl Pass<'_> {
         let mut gone = gone.0.into_inner().unwrap_or_else(PoisonError::into_inner);
         // A command wants a key's versions oldest first.
         gone.sort_by(|(a, one), (b, other)| (a.as_str(), one.sequence).cmp(&(b.as_str(), other.sequence)));
-        self.approve(&gone, removable)?;
+        self.approve(&gone, removable).await?;
         let gone: Vec<VersionRef> = gone.iter().map(|(key, version)| version.of_key(key)).collect();
         for some in gone.chunks(CommandBody::REMOVALS_PROPOSED_MAX) {
             self.commit_removal(self.cx.remover.command(some), some).await?;

@@ -33,6 +33,8 @@ pub struct Contents {
     /// The bytes of every object.
     pub body: Bytes,
     pub encryption: SourceEncryption,
+    /// The tags and the lock of every object.
+    pub attachments: Attachments,
     /// Whether reading an object fails with a transient error. Everything else still works.
     pub resets_reads: bool,
     pub is_archived: bool,
@@ -100,14 +102,16 @@ impl SourceBucket for FakeSource {
     }
 
     async fn attachments(&self, _: &str, _: &SourceVersion) -> Result<Attachments, SourceError> {
-        Ok(Attachments::default())
+        Ok(self.contents().attachments.clone())
     }
 
     async fn describe(&self, _: &str, _: &SourceVersion) -> Result<Description, SourceError> {
-        if self.contents().is_archived {
+        let contents = self.contents();
+        if contents.is_archived {
             return Err(SourceError::NotCopyable(Obstacle::Archived));
         }
-        Ok(Description { encryption: self.contents().encryption, ..Description::default() })
+        let (encryption, attachments) = (contents.encryption, contents.attachments.clone());
+        Ok(Description { encryption, attachments, ..Description::default() })
     }
 
     async fn open(
