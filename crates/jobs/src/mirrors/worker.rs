@@ -18,14 +18,14 @@ use esker_objects::refusal::{refused, s3_error};
 use esker_objects::route::Route;
 use esker_s3::printable::printable;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{ObjectKey, Sequence};
+use esker_types::{ObjectKey, Sequence, Timestamp};
 use futures::future::OptionFuture;
 use futures::{StreamExt as _, stream};
 use std::convert::Infallible;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// How often a long step shows that its worker is alive. An idle step is shorter, and commits anyway.
 const RENEWAL: Duration = Duration::from_secs(3);
@@ -37,6 +37,9 @@ const PAGES_PER_STEP: usize = 8;
 const WINDOW: usize = 32;
 /// A command ends with the item that brings it to this weight.
 const COMMAND_BYTES: usize = 256 << 10;
+/// How long a page's horizon counts. A time that was set back since was over 2 hours ahead, and must still be over 1 hour ahead
+/// for [`MirrorStep::credible_at`] to notice.
+const HORIZON_LIFETIME: Duration = Duration::from_mins(10);
 
 /// A mirror that this node has claimed.
 pub(crate) struct Worker {
@@ -241,6 +244,7 @@ impl Page<'_> {
 
     /// Returns the mirror's new position, and how often the source's configuration was changed.
     async fn replay(&self, before: Position) -> Result<(Position, Option<u64>), S3Error> {
+        let asked = Instant::now();
         let (page, keys): (MirrorChanges, _) = self.intake.remote.ask(Question::Changes(before)).await?;
         let MirrorChanges { changes, sequence: source_sequence, horizon, settings_count } = page;
         let marks: Vec<u64> =
@@ -251,7 +255,7 @@ impl Page<'_> {
             after: position(done),
             changes: changes.to_vec(),
             source_sequence,
-            horizon: horizon.filter(|_| is_last),
+            horizon: horizon.filter(|_| is_last).map(|horizon| unless_stale(horizon, asked)),
         };
         if changes
             .iter()
@@ -353,6 +357,12 @@ impl Page<'_> {
     }
 }
 
+/// The horizon of a page that was requested at `asked`, or one that has no effect. Until the next page, the date of the last
+/// change stands in for it, so a mirror whose pages are all slow still advances.
+fn unless_stale(horizon: Timestamp, asked: Instant) -> Timestamp {
+    if asked.elapsed() > HORIZON_LIFETIME { Timestamp(0) } else { horizon }
+}
+
 /// Waits for an item, unless none is left, and adds those that are ready and fit into one command.
 async fn fill<T: Item>(
     batch: &mut Vec<T>,
@@ -391,4 +401,28 @@ fn explain(refusal: Refusal) -> S3Error {
         _ => format!("The source has sent something that does not fit the mirror ({refusal}). The mirror waits."),
     };
     S3Error::message(ErrorCode::InvalidBucketState, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // changes 20
+    #[tokio::test(start_paused = true)]
+    async fn the_horizon_of_a_three_hour_jump_never_counts_however_long_its_page_takes() {
+        let minute = |minute: u64| Timestamp::from_millis(minute * 60_000);
+        let step = |horizon| MirrorStep::Replay {
+            after: Position { sequence: Sequence(1), mark: 0 },
+            changes: Vec::new(),
+            source_sequence: Sequence(1),
+            horizon: Some(horizon),
+        };
+        let asked = Instant::now();
+        for age in 0..240 {
+            let proposed = |horizon| step(unless_stale(horizon, asked)).credible_at(minute(1 + age));
+            assert_eq!(proposed(minute(181)), step(Timestamp(0)), "after {age} minutes");
+            assert_eq!(proposed(minute(1)) == step(minute(1)), age <= 10, "after {age} minutes");
+            tokio::time::advance(Duration::from_mins(1)).await;
+        }
+    }
 }
