@@ -58,7 +58,12 @@ pub(crate) fn niced(command: &Command) -> Command {
     };
     let mut niced = Command::new(program);
     niced.args(args).arg(command.get_program()).args(command.get_args());
-    niced.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => niced.env(name, value),
+            None => niced.env_remove(name),
+        };
+    }
     if let Some(folder) = command.get_current_dir() {
         niced.current_dir(folder);
     }
@@ -126,6 +131,14 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", "echo $WORD $(pwd)"]).env("WORD", "in").current_dir("/");
         assert_eq!(output(&mut niced(&command)).unwrap(), "in /\n");
+    }
+
+    #[test]
+    fn a_niced_command_does_not_inherit_a_variable_that_was_removed() {
+        let mut command = Command::new("printenv");
+        command.arg("PATH");
+        assert!(output(&mut niced(&command)).is_ok());
+        assert!(output(&mut niced(command.env_remove("PATH"))).is_err());
     }
 
     #[test]
