@@ -131,6 +131,7 @@ fn list(feed: &Feed) -> Report {
     align_right(&mut rows, &[2, 3, 4]);
     for reader in &feed.readers {
         let (state, unread, lag) = match reader.unread {
+            Some(unread) if reader.lag_unknown => ("active", unread.to_string(), "unknown".to_owned()),
             Some(unread) => ("active", unread.to_string(), span(reader.lag_seconds)),
             None => ("expired", "-".to_owned(), "-".to_owned()),
         };

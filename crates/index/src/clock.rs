@@ -22,6 +22,13 @@ const GAP_MILLIS_MAX: u64 = 20 * HOUR_MILLIS;
 const GAIN_MILLIS_MAX: u64 = 5 * 60_000;
 /// How far a further group may be ahead of group 0. Every command for it has that much less time.
 const LEAD_MILLIS_MAX: u64 = 5_000;
+/// How far a new date may seem to be ahead, because groups, nodes and a mirror's source differ a little in their time.
+const SKEW_MILLIS_MAX: u64 = 60_000;
+
+/// Whether a stored date lies in the future, so that it does not tell how long ago something happened.
+pub fn is_future(date: Timestamp, now: Timestamp) -> bool {
+    date > now.plus_millis(SKEW_MILLIS_MAX)
+}
 
 /// Whether `time` can only have come from a clock that disagrees with `now`.
 pub fn is_far_ahead(time: Timestamp, now: Timestamp) -> bool {

@@ -179,7 +179,9 @@ impl Feeds {
         for mirror in mirrors {
             *survey.mirrors.entry(mirrors::state(mirror).to_string()).or_default() += 1;
             if mirror.record.link.as_ref().is_some_and(|link| link.stage == MirrorStage::Open) {
-                let lag_seconds = now.millis().saturating_sub(mirror.horizon.millis()) / 1000;
+                // An unknown lag counts from 1970, so that alerts fire.
+                let as_of = mirrors::as_of(mirror, now).unwrap_or_default();
+                let lag_seconds = now.millis().saturating_sub(as_of.millis()) / 1000;
                 survey.mirror_lag_seconds = survey.mirror_lag_seconds.max(lag_seconds);
             }
         }

@@ -3,10 +3,11 @@
 use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::http::{Response, metric, send_unsigned};
 use e2e::import::put;
-use e2e::program::{esker_aws, run};
+use e2e::program::{add_store, esker_aws, run};
 use e2e::released::RELEASES;
 use e2e::request::Request;
 use e2e::server::{binary, scratch_dir};
+use e2e::serves::Serves as _;
 use e2e::sigv4::Signer;
 use e2e::wait::eventually;
 use time::format_description::well_known::Rfc3339;
@@ -237,6 +238,41 @@ fn status_reports_what_a_corrected_clock_leaves_behind() {
         let status = status(&store);
         assert!(status.contains(warning), "{status}");
     }
+}
+
+#[test]
+fn a_mirror_that_waits_for_a_future_date_does_not_pass_for_current() {
+    let mut store = Store::alone(options(0));
+    let command = |store: &Store, args: &[&str]| esker_aws(store.cluster.node(0), args);
+    let await_copy = |store: &Store, target: &str| {
+        let ask = || match store.send(&Request::new("GET", target)).status {
+            200 => Ok(()),
+            status => Err(status.to_string()),
+        };
+        eventually(target, PATIENCE, ask).expect("the mirror follows");
+    };
+    add_store(store.cluster.node(0), "main", &store.cluster.node(0).endpoint());
+    command(&store, &["mirror", "add", "main/plain", "copy"]).success();
+    await_copy(&store, "/copy/old");
+    store.restart(TWO_YEARS);
+    store.expect(200, &put("/plain/new", "x"));
+    await_copy(&store, "/copy/new");
+    store.restart(Duration::ZERO);
+    store.await_doubt(false);
+    store.expect(200, &put("/plain/later", "x"));
+
+    let ask = || {
+        let text = command(&store, &["mirror", "status", "copy"]).success();
+        if text.contains("next change is dated") { Ok(text) } else { Err(text) }
+    };
+    let status = eventually("the mirror waits", PATIENCE, ask).expect("it says so");
+    let as_of = status.lines().find(|line| line.starts_with("  as of")).expect("it is open");
+    let year = |days| format!("{}-", &store.time_in(days)[..4]);
+    assert!(!as_of.contains(&year(730)), "{status}");
+    store.await_metric("esker_mirror_lag_seconds", |seconds| seconds > 0);
+    assert!(command(&store, &["reader", "list", "plain"]).success().contains("unknown"));
+    let promoted = command(&store, &["mirror", "promote", "copy", "--force", "--yes"]).success();
+    assert!(promoted.contains("lacks 1 known change"), "{promoted}");
 }
 
 #[test]

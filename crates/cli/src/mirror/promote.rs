@@ -1,6 +1,6 @@
 //! `esker mirror promote`: a planned handover between both clusters, or opening a mirror whose source is gone (changes 25).
 
-use super::status::denies;
+use super::status::{as_of, denies};
 use crate::Error;
 use crate::format::{counted, span};
 use crate::location::whole_bucket;
@@ -131,9 +131,11 @@ async fn repeated(client: &Client, given: &Promote, promoted: &Mirror) -> Result
 }
 
 fn how_far(mirror: &Mirror) -> String {
-    let lag = span(mirror.lag_seconds.unwrap_or_default());
-    let time = mirror.as_of.as_ref().map(|time| format!(", as of {time} ({lag} ago)")).unwrap_or_default();
-    format!("all changes up to {}{time}", mirror.sequence)
+    let missing = match mirror.behind {
+        0 => String::new(),
+        behind => format!(", but lacks {} of its source", counted(behind, "known change", "known changes")),
+    };
+    format!("all changes up to {}, as of {}{missing}", mirror.sequence, as_of(mirror))
 }
 
 async fn hand_over(
@@ -201,11 +203,30 @@ fn check_ready(mirror: &Mirror, is_late: bool) -> Result<(), Error> {
         (_, lag) if is_late || lag > LAG_SECONDS_MAX => {
             format!(
                 "lags by {} and {}; wait until it has caught up",
-                span(lag),
+                mirror.lag_seconds.map_or_else(|| "an unknown time".to_owned(), span),
                 counted(mirror.behind, "change", "changes")
             )
         }
         _ => return Ok(()),
     };
     Err(Error::Failed(format!("nothing was changed, because {} {why}", mirror.bucket)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mirror::status;
+
+    #[test]
+    fn an_unknown_lag_and_missing_changes_are_named() {
+        let source = Some("main/photos".to_owned());
+        let mirror = Mirror { source, open: true, sequence: 5, behind: 1, ..Mirror::default() };
+        let texts = [how_far(&mirror), status::one(&mirror), status::all(std::slice::from_ref(&mirror))];
+        for text in texts {
+            assert!(text.contains("unknown") && !text.contains("0 s"), "{text}");
+        }
+        assert!(how_far(&mirror).ends_with("but lacks 1 known change of its source"));
+        let current = Mirror { behind: 0, as_of: Some("noon".to_owned()), lag_seconds: Some(2), ..mirror };
+        assert_eq!(how_far(&current), "all changes up to 5, as of noon (2 s ago)");
+    }
 }

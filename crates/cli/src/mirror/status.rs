@@ -19,7 +19,7 @@ pub(super) fn all(mirrors: &[Mirror]) -> String {
             Some(state(mirror)),
             Some(mirror.versions.to_string()),
             mirror.open.then(|| mirror.behind.to_string()),
-            mirror.lag_seconds.map(span),
+            mirror.open.then(|| mirror.lag_seconds.map_or_else(|| "unknown".to_owned(), span)),
             Some(bytes(mirror.kept.bytes)),
         ];
         rows.add_row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
@@ -37,6 +37,14 @@ fn state(mirror: &Mirror) -> String {
     format!("{}{note}", mirror.state)
 }
 
+/// The time and the age of the state that an open mirror shows.
+pub(super) fn as_of(mirror: &Mirror) -> String {
+    match mirror.as_of.as_ref().zip(mirror.lag_seconds) {
+        Some((time, lag)) => format!("{time} ({} ago)", span(lag)),
+        None => "an unknown time (its last change is dated in the future; see docs/clocks.md)".to_owned(),
+    }
+}
+
 pub(super) fn one(mirror: &Mirror) -> String {
     let mut text = format!("{}: {}\n", mirror.bucket, state(mirror));
     let keeps = match mirror.keep_removed {
@@ -44,14 +52,14 @@ pub(super) fn one(mirror: &Mirror) -> String {
         Keep::Seconds(seconds) => format!("removed versions for {}", period(seconds)),
         Keep::Forever => "removed versions forever".to_owned(),
     };
-    let as_of = mirror.as_of.as_ref().zip(mirror.lag_seconds);
+    let follows = mirror.open && mirror.source.is_some();
     let names: Vec<&str> = mirror.source_settings.iter().map(|setting| setting.name.as_str()).collect();
     let lines = [
         ("last error", mirror.error.clone()),
         ("source", mirror.source.clone()),
         ("reader", mirror.reader.clone()),
-        ("as of", as_of.map(|(time, lag)| format!("change {}, {time}, {} ago", mirror.sequence, span(lag)))),
-        ("behind", as_of.map(|_| counted(mirror.behind, "change", "changes"))),
+        ("as of", follows.then(|| format!("change {}, {}", mirror.sequence, as_of(mirror)))),
+        ("behind", follows.then(|| counted(mirror.behind, "change", "changes"))),
         ("versions", Some(mirror.versions.to_string())),
         ("keeps", Some(keeps)),
         ("kept", Some(format!("{} ({})", bytes(mirror.kept.bytes), mirror.kept.count))),

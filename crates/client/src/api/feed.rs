@@ -76,6 +76,9 @@ pub struct Reader {
     pub unread: Option<u64>,
     /// The age of the first of them; 0 without any.
     pub lag_seconds: u64,
+    /// Whether that change is dated in the future, so that its age is unknown and shows as 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lag_unknown: bool,
     /// The lag at which it expires.
     pub max_lag_seconds: u32,
 }

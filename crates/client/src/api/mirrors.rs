@@ -39,7 +39,8 @@ pub struct Mirror {
     pub sequence: u64,
     /// How many more its source had when it last answered.
     pub behind: u64,
-    /// It has every change from before this time, in ISO 8601. None unless it is an open mirror.
+    /// It has every change from before this time, in ISO 8601. None unless it is an open mirror, or if a wrong clock has
+    /// left that time unknown.
     pub as_of: Option<String>,
     /// The age of that time. An idle mirror renews it every few seconds.
     pub lag_seconds: Option<u64>,

@@ -27,7 +27,9 @@ pub(super) fn card(cx: &Context<'_>, mirrors: &[Mirror]) -> Markup {
                         td.name { a.folder href=(Url::folder(&mirror.bucket, "")) { (mirror.bucket) } }
                         td.wide { (mirror.source.as_deref().unwrap_or_default()) }
                         td.text { (state(mirror)) @if let Some(error) = &mirror.error { div.muted { (error) } } }
-                        td.wide.muted { @if let Some(time) = &mirror.as_of { (time_text(time)) } }
+                        td.wide.muted {
+                            @if let Some(time) = &mirror.as_of { (time_text(time)) } @else if mirror.open { "Unknown" }
+                        }
                         td.number.wide { (count(mirror.versions)) }
                         td.number.wide { (bytes(mirror.kept.bytes)) }
                         td { (button(mirror)) }
@@ -56,7 +58,9 @@ pub(super) async fn notice(cx: &Context<'_>, bucket: &str) -> Option<Markup> {
     Some(html! {
         p.notice.warning[mirror.state != MirrorState::Following] {
             (state(&mirror)) " This bucket is a read-only mirror of " (source)
-            @if let Some(time) = &mirror.as_of { ", as of " (time_text(time)) } "."
+            @if let Some(time) = &mirror.as_of { ", as of " (time_text(time)) }
+            @else if mirror.open { ", as of an unknown time" }
+            "."
         }
     })
 }

@@ -11,7 +11,7 @@ mod warnings;
 mod worker;
 
 pub(crate) use remote::Remote;
-pub(crate) use show::state;
+pub(crate) use show::{as_of, state};
 pub(crate) use warnings::warnings;
 
 use crate::deliveries::Deliveries;

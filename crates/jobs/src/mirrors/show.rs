@@ -7,6 +7,7 @@ use esker_access::Action;
 use esker_client::api::Held;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::api::mirrors::{Keep, MIRROR, Mirror, MirrorList, MirrorState, SourceSetting};
+use esker_index::clock::is_future;
 use esker_index::command::MirrorChange;
 use esker_index::query::{ListMirrors, MirrorStatus};
 use esker_index::records::{InitialSettings, Keeping, MirrorStage};
@@ -32,10 +33,22 @@ pub(crate) fn state(status: &MirrorStatus) -> MirrorState {
     }
 }
 
+/// The time from which a mirror's lag counts; none if that is unknown.
+///
+/// After a jump of the clocks, the last change may be dated in the future. Then only the time counts at which the mirror last had
+/// all changes, and setting the store's time back has cleared that until it has them again.
+pub(crate) fn as_of(status: &MirrorStatus, now: Timestamp) -> Option<Timestamp> {
+    if !is_future(status.horizon, now) {
+        return Some(status.horizon);
+    }
+    let caught_up = status.record.link.as_ref()?.horizon;
+    (caught_up != Timestamp(0) && !is_future(caught_up, now)).then_some(caught_up)
+}
+
 pub(super) fn describe(status: &MirrorStatus, stored: &InitialSettings, now: Timestamp) -> Mirror {
     let link = status.record.link.as_ref();
     let open = link.is_none_or(|link| link.stage == MirrorStage::Open);
-    let as_of = link.filter(|_| open).map(|_| status.horizon);
+    let as_of = link.filter(|_| open).and_then(|_| as_of(status, now));
     Mirror {
         bucket: status.name.to_string(),
         source: link.map(|link| source_name(&link.source)),

@@ -6,6 +6,7 @@ use crate::ops::undo::reply;
 use crate::reply::Reply;
 use esker_access::Principal;
 use esker_client::api::feed::{Feed, Reader};
+use esker_index::clock::is_future;
 use esker_index::command::ReaderChange;
 use esker_index::query::{FeedStatus, ReaderStatus};
 use esker_index::records::{DeliveryRecord, ReaderRecord, ReaderState};
@@ -76,6 +77,7 @@ fn shown(feed: &FeedStatus, reader: &ReaderStatus, now: Timestamp) -> Reader {
         expired,
         unread: (!expired).then_some(feed.end.sequence.0.saturating_sub(record.position.sequence.0)),
         lag_seconds: unread_since.map_or(0, |since| now.millis().saturating_sub(since.millis()) / 1000),
+        lag_unknown: unread_since.is_some_and(|since| is_future(since, now)),
         max_lag_seconds: record.lag_seconds_max,
     }
 }
