@@ -267,8 +267,11 @@ fn a_mirror_that_waits_for_a_future_date_does_not_pass_for_current() {
     };
     let status = eventually("the mirror waits", PATIENCE, ask).expect("it says so");
     let as_of = status.lines().find(|line| line.starts_with("  as of")).expect("it is open");
-    let year = |days| format!("{}-", &store.time_in(days)[..4]);
-    assert!(!as_of.contains(&year(730)), "{status}");
+    assert!(!as_of.contains(&store.time_in(730)[..5]), "{status}");
+    assert!(status.contains("object \"later\": "), "{status}");
+    for text in [status, command(&store, &["mirror", "add", "main/plain", "second"]).failure()] {
+        assert!(text.contains("is dated 20") && text.contains("to a new bucket"), "{text}");
+    }
     store.await_metric("esker_mirror_lag_seconds", |seconds| seconds > 0);
     assert!(command(&store, &["reader", "list", "plain"]).success().contains("unknown"));
     let promoted = command(&store, &["mirror", "promote", "copy", "--force", "--yes"]).success();

@@ -1,7 +1,7 @@
 //! `/_esker/Mirrors`: operators list, add, change, promote and discard mirrors (changes 34).
 
 use super::show::describe;
-use super::{Mirrors, link_of, remote};
+use super::{Mirrors, dated_ahead, link_of, remote};
 use crate::request::{bucket_name, flag, may_create, required};
 use esker_access::Action;
 use esker_client::api::Call;
@@ -20,7 +20,7 @@ use esker_s3::notification::is_target_name;
 use esker_s3::request::query::Query;
 use esker_s3::request::view::SEPARATOR;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, VersioningState};
+use esker_types::{BucketName, Timestamp, VersioningState};
 use tracing::Instrument as _;
 
 /// The least limit of a rate, in bytes a second. Below it a source would take its mirror for stalled.
@@ -170,6 +170,7 @@ impl Mirrors {
         };
         let started = match created {
             Ok(route) => {
+                let date = head.state.date;
                 let start =
                     StartMirror { bucket: route.bucket, source, state: head.state, keep_seconds, rate };
                 match self.propose(route, start).await {
@@ -182,7 +183,7 @@ impl Mirrors {
                         if self.propose(route, SealBucket { bucket: route.bucket }).await.is_ok() {
                             let _ = objects.free_bucket_name(name, route).await;
                         }
-                        Err(not_started(error))
+                        Err(not_started(error, date))
                     }
                 }
             }
@@ -222,13 +223,11 @@ impl Mirrors {
     }
 }
 
-fn not_started(error: ProposeError) -> S3Error {
+fn not_started(error: ProposeError, date: Timestamp) -> S3Error {
     let message = match error {
-        ProposeError::Refused(Refusal::DateOutOfRange) => {
-            "The source's last change is dated ahead of this cluster's clock. Check the clocks."
-        }
+        ProposeError::Refused(Refusal::DateOutOfRange) => dated_ahead("last", Some(date)),
         ProposeError::Refused(Refusal::Malformed) => {
-            "The source has described its bucket in a way that no bucket can be."
+            "The source has described its bucket in a way that no bucket can be.".to_owned()
         }
         error => return s3_error(error),
     };

@@ -26,8 +26,9 @@ use esker_objects::metadata::MetadataClient;
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_objects::route::Route;
+use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, FormatLevel, GroupId};
+use esker_types::{BucketId, FormatLevel, GroupId, Timestamp};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,6 +94,16 @@ pub(crate) fn link_of(status: &MirrorStatus) -> Result<&MirrorLink, S3Error> {
         .link
         .as_ref()
         .ok_or_else(|| esker_objects::refusal::refused(esker_index::outcome::Refusal::NotAMirror))
+}
+
+/// Why the source's `which` change can't be taken yet, and what to do about it.
+fn dated_ahead(which: &str, date: Option<Timestamp>) -> String {
+    let date = date.map(|date| format!(" {},", format_iso8601(date))).unwrap_or_default();
+    format!(
+        "The source's {which} change is dated{date} ahead of this cluster's clock, and can't be mirrored until then. Check both \
+         clocks. If they are right, the source was written to while its clock was ahead: copy its objects to a new bucket \
+         there, and mirror that one; see docs/clocks.md."
+    )
 }
 
 /// What a node does for a bucket.

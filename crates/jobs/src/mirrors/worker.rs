@@ -1,7 +1,7 @@
 //! One node's work on one mirror: a step takes a page from the source, and commits it in order (changes 17, 19).
 
 use super::intake::{self, Intake};
-use super::{Mirrors, link_of};
+use super::{Mirrors, dated_ahead, link_of};
 use crate::job::{StepError, shorten};
 use esker_index::command::{AdvanceMirror, ChangeReader, MirrorStep, ReaderChange};
 use esker_index::outcome::{Done, Refusal};
@@ -59,6 +59,11 @@ trait Item: Clone + Send + Sync {
     /// The version that it adds.
     fn added(&mut self) -> Option<&mut MirroredVersion>;
 
+    /// Its date, if it is a change.
+    fn date(&self) -> Option<Timestamp> {
+        None
+    }
+
     /// Most items of a command that has it.
     fn batch_max(&self) -> usize {
         AdvanceMirror::VERSIONS_MAX
@@ -86,6 +91,10 @@ impl Item for MirroredChange {
 
     fn added(&mut self) -> Option<&mut MirroredVersion> {
         self.version.as_mut()
+    }
+
+    fn date(&self) -> Option<Timestamp> {
+        Some(self.record.date)
     }
 }
 
@@ -351,7 +360,7 @@ impl Page<'_> {
         let was_shared = sent.added().is_some_and(|version| version.shares.is_some());
         match original.added().filter(|_| was_shared && refusal == Refusal::NoSuchVersion) {
             Some(version) => version.shares = None,
-            None => return Err(about(sent.subject().map(|(key, _)| key), explain(refusal))),
+            None => return Err(about(sent.subject().map(|(key, _)| key), explain(refusal, sent.date()))),
         }
         self.prepare(original, data_key).await
     }
@@ -380,13 +389,13 @@ async fn fill<T: Item>(
 
 fn about(key: Option<&ObjectKey>, mut error: S3Error) -> S3Error {
     if let Some(key) = key {
-        error.message = format!("{key}: {}", error.message).into();
+        error.message = format!("object \"{key}\": {}", error.message).into();
     }
     error
 }
 
 /// Why the mirror did not apply something that its source has sent.
-fn explain(refusal: Refusal) -> S3Error {
+fn explain(refusal: Refusal, date: Option<Timestamp>) -> S3Error {
     let message = match refusal {
         Refusal::VersionLocked => {
             "The source has removed this version or weakened its lock, which still binds by this cluster's clock. The mirror \
@@ -394,9 +403,7 @@ fn explain(refusal: Refusal) -> S3Error {
              the source can't be trusted."
                 .to_owned()
         }
-        Refusal::DateOutOfRange => {
-            "The source's next change is dated ahead of this cluster's clock. The mirror waits; check the clocks.".to_owned()
-        }
+        Refusal::DateOutOfRange => dated_ahead("next", date),
         Refusal::NoSuchUpload => return refused(refusal),
         _ => format!("The source has sent something that does not fit the mirror ({refusal}). The mirror waits."),
     };
