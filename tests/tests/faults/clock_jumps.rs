@@ -167,7 +167,8 @@ fn a_server_that_was_off_for_years_serves_at_once_and_expires_data_when_that_is_
     store.expect(200, &put("/plain?lifecycle", RULES));
     let stale = store.time_in(0);
     store.restart_with(TWO_YEARS, &["--confirm-time", &stale]);
-    store.cluster.node(0).await_line("the clock jumped 730 days ahead", PATIENCE);
+    let warning = store.cluster.node(0).await_line("the clock jumped 730 days ahead", PATIENCE);
+    assert!(warning.contains("deletes data for good"), "{warning}");
     store.assert_dates_by_the_clock();
     store.assert_intact();
     let newly_locked = store.lock();
