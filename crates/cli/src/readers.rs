@@ -8,6 +8,7 @@ use crate::{Error, terminal};
 use clap::{Args, Subcommand};
 use esker_client::Client;
 use esker_client::api::feed::{Feed, Reader};
+use esker_client::api::mirrors::READER_PREFIX;
 use esker_types::units::parse_duration;
 use serde_json::json;
 
@@ -18,6 +19,9 @@ Examples:
   esker reader add photos thumbnails --max-lag 3d
   esker changes photos --reader thumbnails
   esker reader list photos";
+
+const ENDS_MIRROR: &str =
+    "A mirror that has this reader stops for good. It can only be replaced, or promoted with --force.\n";
 
 #[derive(Subcommand)]
 pub(crate) enum ReaderCommand {
@@ -79,16 +83,17 @@ pub(crate) async fn run(cx: &Context, command: ReaderCommand) -> Result<Report, 
         ReaderCommand::List { bucket } => Ok(list(&client.feed(&bucket).await?)),
         ReaderCommand::Skip { reader: ReaderArgs { bucket, name }, yes } => {
             if !yes {
-                confirm(client, &bucket, &name, "Move it to the end of the feed?").await?;
+                confirm(client, &bucket, &name, "", "Move it to the end of the feed?").await?;
             }
             Ok(describe(&find(client.skip_reader(&bucket, &name).await?, &bucket, &name)?))
         }
         ReaderCommand::Remove { reader: ReaderArgs { bucket, name }, yes } => {
+            let note = if name.starts_with(READER_PREFIX) { ENDS_MIRROR } else { "" };
             if !yes {
-                confirm(client, &bucket, &name, "Remove it?").await?;
+                confirm(client, &bucket, &name, note, "Remove it?").await?;
             }
             client.remove_reader(&bucket, &name).await?;
-            Ok(Report::new(format!("{name} is removed\n"), &json!({ "name": name, "removed": true })))
+            Ok(Report::new(format!("{name} is removed\n{note}"), &json!({ "name": name, "removed": true })))
         }
     }
 }
@@ -112,12 +117,13 @@ pub(crate) fn expired(bucket: &str, name: &str) -> Error {
 }
 
 /// Shows what would be discarded, and asks.
-async fn confirm(client: &Client, bucket: &str, name: &str, question: &str) -> Result<(), Error> {
+async fn confirm(client: &Client, bucket: &str, name: &str, note: &str, question: &str) -> Result<(), Error> {
     let unread = match find(client.feed(bucket).await?, bucket, name)?.unread {
         Some(unread) => format!("has {}", counted(unread, "unread change", "unread changes")),
         None => "has expired".to_owned(),
     };
-    let plan = format!("The reader {name} {unread}. It will never get the changes that it has not read.\n");
+    let plan =
+        format!("The reader {name} {unread}. It will never get the changes that it has not read.\n{note}");
     terminal::confirm_change(&plan, question)
 }
 

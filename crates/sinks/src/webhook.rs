@@ -61,7 +61,8 @@ impl Webhook {
         let uri = uri.ok_or_else(|| SinkError::new("the URL is invalid; use https://HOST[:PORT]/PATH"))?;
         let proof = secret.map_or(Some(Proof::None), Proof::parse).ok_or_else(|| {
             SinkError::new(
-                "a webhook's secret must be hmac:KEY, or bearer:TOKEN with an ASCII token without spaces",
+                "a webhook's secret must be hmac:KEY, or bearer:TOKEN with an ASCII token without spaces; \
+                 for a store, begin the URL with s3+https:// or s3+http://",
             )
         })?;
         let network = Network::new(tls, Proxies::from_environment());

@@ -94,6 +94,8 @@ async fn an_interrupted_addition_is_finished_or_says_what_it_may_have_left() {
         if shown.code == Some(0) { Ok(()) } else { Err(shown.stderr) }
     });
     added.unwrap_or_else(|why| panic!("{why}"));
+    let repeated = esker_aws(&mirror, &["mirror", "add", &format!("main/{name}"), "first"]).failure();
+    assert!(repeated.contains("esker mirror status"), "{repeated}");
 
     let cut_off = begin(&mirror, "second");
     mirror.kill9();
@@ -127,6 +129,7 @@ async fn all_space_comes_back_on_both_sides_once_nothing_keeps_it() {
     await_metric(&source, "esker_storage_blobs", 0);
     esker_aws(&mirror, &["snapshot", "erase", &format!("{name}/late"), "--yes"]).success();
     await_metric(&mirror, "esker_storage_blobs", 1);
+    assert!(esker_aws(&mirror, &["mirror", "discard", name]).failure().contains("--keep-removed 0"));
     esker_aws(&mirror, &["mirror", "promote", name, "--force", "--yes"]).success();
     assert!(esker_aws(&mirror, &["bucket", "remove", name]).failure().contains("--keep-removed 0"));
     assert_eq!(metric(&mirror, "esker_storage_blobs"), 1);
@@ -334,7 +337,8 @@ async fn a_mirror_that_has_lost_its_reader_releases_what_it_has_staged() {
     await_metric(&mirror, "esker_storage_blobs", 1);
 
     let reader = failing["reader"].as_str().expect("it has a reader");
-    esker_aws(&source, &["reader", "remove", &name, reader, "--yes"]).success();
+    let removed = esker_aws(&source, &["reader", "remove", &name, reader, "--yes"]).success();
+    assert!(removed.contains("stops for good"), "{removed}");
     relay.reappear();
     await_error(&mirror, &name, "the reader was removed");
     await_metric(&mirror, "esker_storage_blobs", 0);

@@ -14,6 +14,8 @@ use std::time::Duration;
 pub const MIRROR: &str = "mirror";
 /// The kind of job that compares a mirror with its source.
 pub const VERIFY: &str = "mirror-verify";
+/// How the name of a mirror's reader begins.
+pub const READER_PREFIX: &str = "mirror.";
 /// For how long a mirror keeps removed versions unless it is told otherwise.
 pub const KEEP_DEFAULT: Keep = Keep::Seconds(35 * 24 * 3600);
 /// The server calls the other cluster, and a promotion waits for the last changes.

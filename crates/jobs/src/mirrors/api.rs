@@ -5,7 +5,7 @@ use super::{Mirrors, dated_ahead, link_of, remote};
 use crate::request::{bucket_name, flag, may_create, required};
 use esker_access::Action;
 use esker_client::api::Call;
-use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, SourceBuckets};
+use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, READER_PREFIX, SourceBuckets};
 use esker_index::command::{MirrorChange, SealBucket, StartMirror};
 use esker_index::outcome::Refusal;
 use esker_index::query::GetMirror;
@@ -104,7 +104,8 @@ impl Mirrors {
 
     /// A source with a reader of its own, which no earlier or later mirror shares.
     pub(super) fn new_source(&self, name: &BucketName, target: String, bucket: BucketName) -> MirrorSource {
-        MirrorSource { target, bucket, reader: format!("mirror.{name}.{:016x}", self.objects.random.u64()) }
+        let reader = format!("{READER_PREFIX}{name}.{:016x}", self.objects.random.u64());
+        MirrorSource { target, bucket, reader }
     }
 
     pub(super) async fn show(&self, name: &BucketName, with_settings: bool) -> Result<Mirror, S3Error> {
@@ -149,7 +150,8 @@ impl Mirrors {
         let objects = &*self.objects;
         let exists = || {
             let message = format!(
-                "The bucket {name} already exists. A mirror creates its own bucket, so choose another name."
+                "The bucket {name} already exists. It may be this mirror, since even an interrupted command adds it; see \
+                 `esker mirror status`. Otherwise choose another name: a mirror creates its own bucket."
             );
             S3Error::message(ErrorCode::BucketAlreadyOwnedByYou, message)
         };
@@ -202,7 +204,10 @@ impl Mirrors {
         let status = self.status(route).await?;
         let link = link_of(&status)?;
         if link.stage == MirrorStage::Open {
-            let message = "The mirror is complete, so its locks bind. Promote it with --force, and then delete it like any bucket.";
+            let message = format!(
+                "The mirror is complete, so its locks bind. Promote it with --force, give up the removed versions that it keeps \
+                 with `esker mirror set {name} --keep-removed 0`, and then delete it like any bucket."
+            );
             return Err(S3Error::message(ErrorCode::InvalidBucketState, message));
         }
         self.change(route, MirrorChange::Discard).await?;

@@ -32,6 +32,7 @@ fn what_is_not_understood_is_refused_without_quoting_it() {
         ("http://host/#hunter2", None, None, "percent-encode"),
         ("http://host/a hunter2", None, None, "percent-encode"),
         ("http://host", Some("hunter2"), None, "bearer:TOKEN"),
+        ("https://host", Some("key:hunter2"), None, "s3+https://"),
         ("http://host", Some("hmac:"), None, "hmac:KEY"),
         ("http://host", Some("bearer:a hunter2"), None, "without spaces"),
         ("http://host", Some("hmac:hunter2\n"), None, "single line"),
