@@ -241,42 +241,37 @@ fn status_reports_what_a_corrected_clock_leaves_behind() {
     }
 }
 
+/// Only the mirror's store is shifted, since a server signs its own requests by the real time.
 #[test]
 fn a_mirror_that_waits_for_a_future_date_does_not_pass_for_current() {
-    let mut store = Store::alone(options(0));
-    let command = |store: &Store, args: &[&str]| esker_aws(store.cluster.node(0), args);
-    let await_copy = |store: &Store, target: &str| {
-        let ask = || match store.send(&Request::new("GET", target)).status {
-            200 => Ok(()),
-            status => Err(status.to_string()),
+    let (source, mut store) = (Store::alone(options(0)), Store::alone(options(0)));
+    let await_status = |store: &Store, wanted: &str| {
+        let ask = || {
+            let text =
+                store.expect(200, &Request::new("GET", "/_esker/Mirrors?action=show&bucket=copy")).text();
+            if text.contains(wanted) { Ok(text) } else { Err(text) }
         };
-        eventually(target, PATIENCE, ask).expect("the mirror follows");
+        eventually(wanted, PATIENCE, ask).expect("the mirror says so")
     };
-    add_store(store.cluster.node(0), "main", &store.cluster.node(0).endpoint());
-    command(&store, &["mirror", "add", "main/plain", "copy"]).success();
-    await_copy(&store, "/copy/old");
-    store.restart(TWO_YEARS);
-    store.expect(200, &put("/plain/new", "x"));
-    await_copy(&store, "/copy/new");
-    store.restart(Duration::ZERO);
-    store.await_doubt(false);
-    store.expect(200, &put("/plain/later", "x"));
+    add_store(store.cluster.node(0), "main", &source.cluster.node(0).endpoint());
+    esker_aws(store.cluster.node(0), &["mirror", "add", "main/plain", "copy"]).success();
+    await_status(&store, r#""open":true"#);
+    esker_aws(store.cluster.node(0), &["reader", "add", "plain", "indexer"]).success();
+    store.expect(200, &put("/plain/unread", "x"));
+    store.offset = -TWO_YEARS;
+    store.confirm();
+    source.expect(200, &put("/plain/later", "x"));
 
-    let ask = || {
-        let text = command(&store, &["mirror", "status", "copy"]).success();
-        if text.contains("next change is dated") { Ok(text) } else { Err(text) }
-    };
-    let status = eventually("the mirror waits", PATIENCE, ask).expect("it says so");
-    let as_of = status.lines().find(|line| line.starts_with("  as of")).expect("it is open");
-    assert!(!as_of.contains(&store.time_in(730)[..5]), "{status}");
-    assert!(status.contains("object \"later\": "), "{status}");
-    for text in [status, command(&store, &["mirror", "add", "main/plain", "second"]).failure()] {
-        assert!(text.contains("is dated 20") && text.contains("to a new bucket"), "{text}");
+    let status = await_status(&store, "next change is dated 20");
+    for part in [r#"object \"later\": "#, "to a new bucket", r#""lagSeconds":null"#] {
+        assert!(status.contains(part), "{status}");
     }
-    store.await_metric("esker_mirror_lag_seconds", |seconds| seconds > 0);
-    assert!(command(&store, &["reader", "list", "plain"]).success().contains("unknown"));
-    let promoted = command(&store, &["mirror", "promote", "copy", "--force", "--yes"]).success();
-    assert!(promoted.contains("lacks 1 known change"), "{promoted}");
+    store.await_metric("esker_mirror_lag_seconds", |seconds| seconds > 3_600);
+    let add = Request::new("POST", "/_esker/Mirrors?action=add&bucket=second&of=plain&target=main");
+    let refusal = store.expect(400, &add).text();
+    assert!(refusal.contains("last change is dated 20"), "{refusal}");
+    let feed = store.expect(200, &Request::new("GET", "/plain?esker-readers")).text();
+    assert!(feed.contains(r#""lagUnknown":true"#), "{feed}");
 }
 
 #[test]
