@@ -73,7 +73,8 @@ pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error
             let promoted = client.promote(bucket, true, given.with_settings).await?;
             let text = format!(
                 "{bucket} takes writes, with {}\n{source} may still take writes too: keep clients away from it\n",
-                how_far(&promoted)
+                // The reply to a retry no longer knows the source.
+                how_far(if promoted.source.is_some() { &promoted } else { &before })
             );
             (promoted, text)
         }
@@ -193,6 +194,7 @@ async fn await_backlog(client: &Client, before: &Mirror) -> Result<(), Error> {
 }
 
 fn check_ready(mirror: &Mirror, is_late: bool) -> Result<(), Error> {
+    let is_unknown = mirror.open && mirror.source.is_some() && mirror.lag_seconds.is_none();
     let why = match (mirror.state, mirror.lag_seconds.unwrap_or_default()) {
         (MirrorState::Paused, _) => {
             format!("is paused; resume it with esker job resume mirror:{}", mirror.bucket)
@@ -200,7 +202,7 @@ fn check_ready(mirror: &Mirror, is_late: bool) -> Result<(), Error> {
         (MirrorState::Failing, _) => {
             format!("fails: {}", printable(mirror.error.as_deref().unwrap_or_default()))
         }
-        (_, lag) if is_late || lag > LAG_SECONDS_MAX => {
+        (_, lag) if is_late || is_unknown || lag > LAG_SECONDS_MAX => {
             format!(
                 "lags by {} and {}; wait until it has caught up",
                 mirror.lag_seconds.map_or_else(|| "an unknown time".to_owned(), span),
@@ -226,6 +228,8 @@ mod tests {
             assert!(text.contains("unknown") && !text.contains("0 s"), "{text}");
         }
         assert!(how_far(&mirror).ends_with("but lacks 1 known change of its source"));
+        let following = Mirror { state: MirrorState::Following, behind: 0, ..mirror.clone() };
+        assert!(check_ready(&following, false).is_err());
         let current = Mirror { behind: 0, as_of: Some("noon".to_owned()), lag_seconds: Some(2), ..mirror };
         assert_eq!(how_far(&current), "all changes up to 5, as of noon (2 s ago)");
     }
