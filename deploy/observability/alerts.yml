@@ -220,7 +220,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} is wrong"
-          description: "It is more than 5 s off the clocks of the majority, or the store's time has jumped. Look at its time synchronisation. If the clock is right, confirm it with --confirm-time."
+          description: "It is more than 5 s off the clocks of the majority, or the store's time has jumped. Look at its time synchronisation. If the clock is right, confirm it with --confirm-time. Confirming a wrong clock deletes data for good."
       - alert: EskerFileDescriptors
         expr: process_open_fds{job=~"esker.*"} / process_max_fds{job=~"esker.*"} > 0.8
         for: 5m

@@ -660,7 +660,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: warning}
             exp_annotations:
               summary: "The clock of a:9001 is wrong"
-              description: "It is more than 5 s off the clocks of the majority, or the store's time has jumped. Look at its time synchronisation. If the clock is right, confirm it with --confirm-time."
+              description: "It is more than 5 s off the clocks of the majority, or the store's time has jumped. Look at its time synchronisation. If the clock is right, confirm it with --confirm-time. Confirming a wrong clock deletes data for good."
       - eval_time: 20m
         alertname: EskerClockWrong
         exp_alerts: []

@@ -20,8 +20,7 @@ Examples:
   esker changes photos --reader thumbnails
   esker reader list photos";
 
-const ENDS_MIRROR: &str =
-    "A mirror that has this reader stops for good. It can only be replaced, or promoted with --force.\n";
+const ENDS_MIRROR: &str = "A mirror that misses changes of this reader stops for good. It can only be replaced, or promoted with --force.\n";
 
 #[derive(Subcommand)]
 pub(crate) enum ReaderCommand {
@@ -83,7 +82,8 @@ pub(crate) async fn run(cx: &Context, command: ReaderCommand) -> Result<Report, 
         ReaderCommand::List { bucket } => Ok(list(&client.feed(&bucket).await?)),
         ReaderCommand::Skip { reader: ReaderArgs { bucket, name }, yes } => {
             if !yes {
-                confirm(client, &bucket, &name, "", "Move it to the end of the feed?").await?;
+                let note = if name.starts_with(READER_PREFIX) { ENDS_MIRROR } else { "" };
+                confirm(client, &bucket, &name, note, "Move it to the end of the feed?").await?;
             }
             Ok(describe(&find(client.skip_reader(&bucket, &name).await?, &bucket, &name)?))
         }

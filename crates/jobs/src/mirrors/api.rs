@@ -205,7 +205,7 @@ impl Mirrors {
         let link = link_of(&status)?;
         if link.stage == MirrorStage::Open {
             let message = format!(
-                "The mirror is complete, so its locks bind. Promote it with --force, give up the removed versions that it keeps \
+                "The mirror is complete, so its locks bind. Promote it with --force, give up any removed versions that it keeps \
                  with `esker mirror set {name} --keep-removed 0`, and then delete it like any bucket."
             );
             return Err(S3Error::message(ErrorCode::InvalidBucketState, message));

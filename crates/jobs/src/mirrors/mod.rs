@@ -101,7 +101,7 @@ fn dated_ahead(which: &str, date: Option<Timestamp>) -> String {
     let date = date.map(|date| format!(" {},", format_iso8601(date))).unwrap_or_default();
     format!(
         "The source's {which} change is dated{date} ahead of this cluster's clock, and can't be mirrored until then. Check both \
-         clocks. If they are right, the source was written to while its clock was ahead: copy its objects to a new bucket \
+         clocks. If they are right, the source was written to while its clock was ahead. Unless that date is near, copy its objects to a new bucket \
          there, and mirror that one; see docs/clocks.md."
     )
 }
