@@ -7,7 +7,6 @@ use e2e::program::{add_store, esker_aws, run};
 use e2e::released::RELEASES;
 use e2e::request::Request;
 use e2e::server::{binary, scratch_dir};
-use e2e::serves::Serves as _;
 use e2e::sigv4::Signer;
 use e2e::wait::eventually;
 use time::format_description::well_known::Rfc3339;
