@@ -20,7 +20,7 @@ Examples:
   esker changes photos --reader thumbnails
   esker reader list photos";
 
-const ENDS_MIRROR: &str = "A mirror that misses changes of this reader stops for good. It can only be replaced, or promoted with --force.\n";
+const ENDS_MIRROR: &str = "A mirror stops for good if its reader is removed or skips a change. It can only be replaced, or promoted with --force.\n";
 
 #[derive(Subcommand)]
 pub(crate) enum ReaderCommand {

@@ -296,9 +296,8 @@ impl fmt::Display for ClockDoubt {
         }?;
         f.write_str(
             ". That time ends no lock and expires no data, not by lifecycle rules either. If the clock is wrong, correct it. \
-             If it is right, finish any upgrade and restart one metadata node with --confirm-time $(date -u +%FT%TZ). \
-             Check it against an independent source first: confirming a wrong clock ends locks and deletes data for good; \
-             see docs/clocks.md",
+             Confirming a wrong clock ends locks and deletes data for good (docs/clocks.md), so check it against an independent \
+             source. If it is right, finish any upgrade and restart one metadata node with --confirm-time $(date -u +%FT%TZ)",
         )
     }
 }
