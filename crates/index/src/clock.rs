@@ -23,6 +23,7 @@ const GAIN_MILLIS_MAX: u64 = 5 * 60_000;
 /// How far a further group may be ahead of group 0. Every command for it has that much less time.
 const LEAD_MILLIS_MAX: u64 = 5_000;
 /// How far a new date may seem to be ahead, because groups, nodes and a mirror's source differ a little in their time.
+/// Applying a batch job's lease depends on it, so it is part of the format.
 const SKEW_MILLIS_MAX: u64 = 60_000;
 
 /// Whether a stored date lies in the future, so that it does not tell how long ago something happened.

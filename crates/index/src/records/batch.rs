@@ -1,6 +1,7 @@
 //! Rows of batch jobs. The index tracks a job's status and which of its tasks are settled; gateways know what the tasks are.
 
 use super::record;
+use crate::clock::is_future;
 use crate::codec::wire;
 use bytes::Bytes;
 use esker_types::Timestamp;
@@ -202,8 +203,6 @@ record! { "batch job", BatchJob {
 impl BatchJob {
     /// How long a lease lasts. It can be short because it only saves work: two gateways on one job settle no task twice.
     pub const LEASE_MILLIS: u64 = 4_000;
-    /// How far a gateway's time may be behind the group's without making a live lease look misdated.
-    const LAG_MILLIS_MAX: u64 = 60_000;
 
     /// When a gateway next has something to do for it (jobs-events 18, 20).
     pub fn due(&self) -> Timestamp {
@@ -219,7 +218,7 @@ impl BatchJob {
     /// Whether this gateway may lease it now.
     pub fn is_free_for(&self, holder: u64, now: Timestamp) -> bool {
         // Only a lease from before the time was set back can end this late.
-        let is_misdated = self.leased_until > now.plus_millis(Self::LEASE_MILLIS + Self::LAG_MILLIS_MAX);
+        let is_misdated = is_future(self.leased_until, now.plus_millis(Self::LEASE_MILLIS));
         self.holder == holder || self.leased_until <= now || is_misdated
     }
 }
