@@ -293,7 +293,7 @@ fn tables(TargetList { targets }: &TargetList) -> String {
                     _ => delivery.state.to_string(),
                 },
                 delivery.unread.to_string(),
-                span(delivery.lag_seconds),
+                if delivery.lag_unknown { "unknown".to_owned() } else { span(delivery.lag_seconds) },
                 delivery.delivered.to_string(),
                 or_dash(delivery.error.as_deref()),
             ]);

@@ -169,6 +169,8 @@ impl Feeds {
         now: Timestamp,
     ) {
         let mut survey = Survey::default();
+        // It counts from 1970, so that alerts fire.
+        let unknown_lag_seconds = now.millis() / 1000;
         for mirror in mirrors.iter().filter(|mirror| mirror.record.warnings.is_split()) {
             *survey.mirrors.entry("split".to_owned()).or_default() += 1;
             survey.split.insert(mirror.bucket);
@@ -179,9 +181,8 @@ impl Feeds {
         for mirror in mirrors {
             *survey.mirrors.entry(mirrors::state(mirror).to_string()).or_default() += 1;
             if mirror.record.link.as_ref().is_some_and(|link| link.stage == MirrorStage::Open) {
-                // An unknown lag counts from 1970, so that alerts fire.
-                let as_of = mirrors::as_of(mirror, now).unwrap_or_default();
-                let lag_seconds = now.millis().saturating_sub(as_of.millis()) / 1000;
+                let lag_seconds = mirrors::as_of(mirror, now)
+                    .map_or(unknown_lag_seconds, |as_of| now.millis().saturating_sub(as_of.millis()) / 1000);
                 survey.mirror_lag_seconds = survey.mirror_lag_seconds.max(lag_seconds);
             }
         }
@@ -192,9 +193,8 @@ impl Feeds {
                 None => "active",
             };
             *survey.deliveries.entry(state).or_default() += 1;
-            let lag_millis =
-                delivery.unread_since.map_or(0, |since| now.millis().saturating_sub(since.millis()));
-            survey.delivery_lag_seconds = survey.delivery_lag_seconds.max(lag_millis / 1000);
+            let lag_seconds = delivery.lag_seconds(now).unwrap_or(unknown_lag_seconds);
+            survey.delivery_lag_seconds = survey.delivery_lag_seconds.max(lag_seconds);
         }
         for feed in feeds {
             survey.changes += feed.end.sequence.0.saturating_sub(feed.start.sequence.0);

@@ -244,6 +244,7 @@ fn describe(objects: &Objects, id: &str, record: Option<TargetRecord>) -> Target
 }
 
 fn delivery(status: &DeliveryStatus, now: Timestamp) -> Delivery {
+    let lag_seconds = status.lag_seconds(now);
     Delivery {
         bucket: status.name.to_string(),
         destination: DeliveryRecord::split_name(&status.target).1.map(str::to_owned),
@@ -255,9 +256,8 @@ fn delivery(status: &DeliveryStatus, now: Timestamp) -> Delivery {
         ending: status.is_ending,
         scanning: status.replication.as_ref().is_some_and(|progress| progress.is_scan_owed),
         unread: status.unread,
-        lag_seconds: status
-            .unread_since
-            .map_or(0, |since| now.millis().saturating_sub(since.millis()) / 1000),
+        lag_seconds: lag_seconds.unwrap_or(0),
+        lag_unknown: lag_seconds.is_none(),
         delivered: status.delivered,
         error: status.error.clone(),
     }

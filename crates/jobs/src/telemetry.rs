@@ -57,7 +57,7 @@ esker_metric::catalogue! {
         "Deliveries of a bucket's events or objects to a target; 0 except on the leader")
         .by(BY_DELIVERY_STATE);
     pub(crate) DELIVERY_LAG_SECONDS = gauge("esker_delivery_lag_seconds",
-        "Age of the oldest change that awaits delivery; 0 except on the leader");
+        "Age of the oldest change that awaits delivery, or the time since 1970 if that is unknown; 0 except on the leader");
     pub(crate) DELIVERY_EVENTS_TOTAL = counter("esker_delivery_events_total",
         "Events, and changes to replicate, that this node has settled").by(BY_TARGET_KIND);
     pub(crate) DELIVERY_FAILURES_TOTAL = counter("esker_delivery_failures_total",

@@ -3,12 +3,14 @@
 use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::http::{Response, metric, send_unsigned};
 use e2e::import::put;
+use e2e::notification::{put_rules, rule};
 use e2e::program::{add_store, esker_aws, run};
 use e2e::released::RELEASES;
 use e2e::request::Request;
 use e2e::server::{binary, scratch_dir};
 use e2e::sigv4::Signer;
 use e2e::wait::eventually;
+use e2e::webhook::{Answer, Webhook};
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 
@@ -271,6 +273,27 @@ fn a_mirror_that_waits_for_a_future_date_does_not_pass_for_current() {
     assert!(refusal.contains("last change is dated 20"), "{refusal}");
     let feed = store.expect(200, &Request::new("GET", "/plain?esker-readers")).text();
     assert!(feed.contains(r#""lagUnknown":true"#), "{feed}");
+}
+
+#[test]
+fn a_delivery_of_a_future_dated_change_does_not_pass_for_current() {
+    let (mut store, webhook) = (Store::alone(options(0)), Webhook::down());
+    esker_aws(store.cluster.node(0), &["target", "add", "hook", webhook.url()]).success();
+    store.expect(200, &put_rules("plain", &[rule("all", "arn:minio:sqs::hook:webhook", "")]));
+    store.restart(TWO_YEARS);
+    store.expect(200, &put("/plain/new", "x"));
+    store.restart(Duration::ZERO);
+    store.await_doubt(false);
+
+    let list =
+        |flags: &[&str]| esker_aws(store.cluster.node(0), &[&["target", "list"], flags].concat()).success();
+    assert!(list(&[]).contains(" unknown "), "{}", list(&[]));
+    assert!(list(&["--json"]).contains("lagUnknown"), "{}", list(&["--json"]));
+    store.await_metric("esker_delivery_lag_seconds", |seconds| seconds > 3_600);
+
+    webhook.answer(Answer::Accept);
+    store.await_metric("esker_delivery_lag_seconds", |seconds| seconds == 0);
+    assert!(!list(&["--json"]).contains("lagUnknown"), "{}", list(&["--json"]));
 }
 
 #[test]

@@ -74,6 +74,9 @@ pub struct Delivery {
     pub unread: u64,
     /// The age of the oldest of them.
     pub lag_seconds: u64,
+    /// Whether that change is dated in the future, so that its age is unknown and shows as 0.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lag_unknown: bool,
     /// How many events the target has confirmed.
     pub delivered: u64,
     /// Why the last attempt failed.

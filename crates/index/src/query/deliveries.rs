@@ -2,6 +2,7 @@
 
 use super::ChangePage;
 use super::spec::{QuerySpec, query};
+use crate::clock::is_future;
 use crate::codec::wire;
 use crate::delivery;
 use crate::keys::{self, RowKind};
@@ -94,6 +95,14 @@ pub struct DeliveryStatus {
     pub error: Option<String>,
     /// Set if it sends objects.
     pub replication: Option<ReplicationProgress>,
+}
+
+impl DeliveryStatus {
+    /// The age of its first unread change, and 0 without any. None if that change is dated in the future.
+    pub fn lag_seconds(&self, now: Timestamp) -> Option<u64> {
+        let since = self.unread_since.unwrap_or(now);
+        (!is_future(since, now)).then(|| now.millis().saturating_sub(since.millis()) / 1000)
+    }
 }
 wire! {
     DeliveryStatus {

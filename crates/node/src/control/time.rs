@@ -48,7 +48,7 @@ pub(super) async fn future_buckets(
     Ok((!names.is_empty()).then(|| {
         format!(
             "buckets that were written while the clock was ahead still date new versions in the future: {}{more}. \
-             Their feed readers have an unknown lag, and their notifications show 0 seconds however far behind they are. \
+             Their feed readers, notifications and replication have an unknown lag while they are behind. \
              Their mirrors stop at the first such version that they lack, until its date. \
              Tools that compare dates, such as aws s3 sync, may skip changed files. Write to new buckets instead, \
              not to forks; see docs/clocks.md",
