@@ -244,7 +244,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Readers of change feeds of {{ $labels.job }} are falling behind: {{ $value }}"
-          description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`. For a reader named target:…, see `esker target list`."
+          description: "They are past half of their longest lag, and miss changes if they expire, or their lag is unknown. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`. For a reader named target:…, see `esker target list`."
       - alert: EskerReaderExpired
         expr: max by (job) (esker_feed_readers{state="expired"}) > 0
         for: 1m

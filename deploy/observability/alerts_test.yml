@@ -787,7 +787,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "Readers of change feeds of esker are falling behind: 2"
-              description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`. For a reader named target:…, see `esker target list`."
+              description: "They are past half of their longest lag, and miss changes if they expire, or their lag is unknown. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`. For a reader named target:…, see `esker target list`."
       - eval_time: 40m
         alertname: EskerReaderLagging
         exp_alerts: []

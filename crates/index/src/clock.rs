@@ -31,6 +31,11 @@ pub fn is_future(date: Timestamp, now: Timestamp) -> bool {
     date > now.plus_millis(SKEW_MILLIS_MAX)
 }
 
+/// The seconds since a stored date; none if it [is in the future](is_future).
+pub fn age_seconds(date: Timestamp, now: Timestamp) -> Option<u64> {
+    (!is_future(date, now)).then(|| now.millis().saturating_sub(date.millis()) / 1000)
+}
+
 /// Whether `time` can only have come from a clock that disagrees with `now`.
 pub fn is_far_ahead(time: Timestamp, now: Timestamp) -> bool {
     time > now.plus_millis(AHEAD_MILLIS_MAX)

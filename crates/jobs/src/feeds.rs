@@ -10,6 +10,7 @@ use crate::telemetry::{
     MIRRORS,
 };
 use esker_cluster::{ClusterView, Interrupted};
+use esker_index::clock::is_future;
 use esker_index::command::{ChangeDelivery, DeliveryChange, TrimFeed};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{
@@ -55,6 +56,8 @@ enum Health {
     Active,
     /// Past half of its longest lag.
     Lagging,
+    /// Its first unread change is dated in the future, so it may be behind by any time.
+    LagUnknown,
     Expired,
 }
 
@@ -242,7 +245,7 @@ impl Drop for Feeds {
 
 impl Survey {
     fn count(&self, health: Health) -> usize {
-        self.readers.values().filter(|found| **found == health).count()
+        self.readers.values().filter(|found| found.shown() == health).count()
     }
 }
 
@@ -251,6 +254,7 @@ impl Health {
         let half_millis = u64::from(reader.record.lag_seconds_max) * 1000 / 2;
         match (reader.record.state, reader.unread_since) {
             (ReaderState::Expired, _) => Health::Expired,
+            (ReaderState::Active, Some(date)) if is_future(date, now) => Health::LagUnknown,
             (ReaderState::Active, Some(date))
                 if reader.record.expires_at(date) <= now.plus_millis(half_millis) =>
             {
@@ -258,6 +262,11 @@ impl Health {
             }
             (ReaderState::Active, _) => Health::Active,
         }
+    }
+
+    /// The state that the gauge counts it in.
+    fn shown(self) -> Health {
+        if self == Health::LagUnknown { Health::Lagging } else { self }
     }
 }
 
@@ -269,6 +278,11 @@ fn log(feed: &FeedStatus, reader: &ReaderStatus, health: Health) {
             reader = %reader.name,
             max_lag_seconds = reader.record.lag_seconds_max,
             "a reader of a change feed is past half of its longest lag"
+        ),
+        Health::LagUnknown => tracing::warn!(
+            bucket = %feed.name,
+            reader = %reader.name,
+            "a reader of a change feed has unread changes that are dated in the future, so its lag is unknown; see docs/clocks.md"
         ),
         Health::Expired => tracing::warn!(
             bucket = %feed.name,

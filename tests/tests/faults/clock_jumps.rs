@@ -276,15 +276,19 @@ fn a_mirror_that_waits_for_a_future_date_does_not_pass_for_current() {
 }
 
 #[test]
-fn a_delivery_of_a_future_dated_change_does_not_pass_for_current() {
+fn readers_and_deliveries_of_a_future_dated_change_do_not_pass_for_current() {
     let (mut store, webhook) = (Store::alone(options(0)), Webhook::down());
     esker_aws(store.cluster.node(0), &["target", "add", "hook", webhook.url()]).success();
     store.expect(200, &put_rules("plain", &[rule("all", "arn:minio:sqs::hook:webhook", "")]));
+    esker_aws(store.cluster.node(0), &["reader", "add", "plain", "indexer"]).success();
     store.restart(TWO_YEARS);
     store.expect(200, &put("/plain/new", "x"));
     store.restart(Duration::ZERO);
     store.await_doubt(false);
 
+    let readers = esker_aws(store.cluster.node(0), &["reader", "list", "plain"]).success();
+    assert!(readers.lines().any(|row| row.contains("indexer") && row.contains(" unknown ")), "{readers}");
+    store.await_metric("esker_feed_readers{state=\"lagging\"}", |readers| readers == 2);
     let list =
         |flags: &[&str]| esker_aws(store.cluster.node(0), &[&["target", "list"], flags].concat()).success();
     assert!(list(&[]).contains(" unknown "), "{}", list(&[]));

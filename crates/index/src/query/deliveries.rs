@@ -2,7 +2,7 @@
 
 use super::ChangePage;
 use super::spec::{QuerySpec, query};
-use crate::clock::is_future;
+use crate::clock::age_seconds;
 use crate::codec::wire;
 use crate::delivery;
 use crate::keys::{self, RowKind};
@@ -100,10 +100,10 @@ pub struct DeliveryStatus {
 impl DeliveryStatus {
     /// The age of its first unread change, and 0 without any. None if that change is dated in the future.
     pub fn lag_seconds(&self, now: Timestamp) -> Option<u64> {
-        let since = self.unread_since.unwrap_or(now);
-        (!is_future(since, now)).then(|| now.millis().saturating_sub(since.millis()) / 1000)
+        age_seconds(self.unread_since.unwrap_or(now), now)
     }
 }
+
 wire! {
     DeliveryStatus {
         bucket, name, target, revision, position, unread, unread_since, delivered, is_claimed, is_paused, is_ending, error,

@@ -6,7 +6,7 @@ use crate::ops::undo::reply;
 use crate::reply::Reply;
 use esker_access::Principal;
 use esker_client::api::feed::{Feed, Reader};
-use esker_index::clock::is_future;
+use esker_index::clock::age_seconds;
 use esker_index::command::ReaderChange;
 use esker_index::query::{FeedStatus, ReaderStatus};
 use esker_index::records::{DeliveryRecord, ReaderRecord, ReaderState};
@@ -70,14 +70,15 @@ fn reader_change(action: &ReaderAction) -> Result<Option<(&str, ReaderChange)>, 
 fn shown(feed: &FeedStatus, reader: &ReaderStatus, now: Timestamp) -> Reader {
     let ReaderStatus { name, record, unread_since } = reader;
     let expired = record.state == ReaderState::Expired;
+    let lag_seconds = age_seconds(unread_since.unwrap_or(now), now);
     Reader {
         name: name.clone(),
         owner: record.owner.clone(),
         position: record.position.to_string(),
         expired,
         unread: (!expired).then_some(feed.end.sequence.0.saturating_sub(record.position.sequence.0)),
-        lag_seconds: unread_since.map_or(0, |since| now.millis().saturating_sub(since.millis()) / 1000),
-        lag_unknown: unread_since.is_some_and(|since| is_future(since, now)),
+        lag_seconds: lag_seconds.unwrap_or(0),
+        lag_unknown: lag_seconds.is_none(),
         max_lag_seconds: record.lag_seconds_max,
     }
 }
