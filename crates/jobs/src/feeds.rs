@@ -3,6 +3,7 @@
 //! It is not paced: the more clients write, the more there is to trim.
 
 use crate::job::{LeaderJob, Pause};
+use crate::max_gauge::MaxGauge;
 use crate::mirrors;
 use crate::settings::FeedTiming;
 use crate::telemetry::{
@@ -24,6 +25,9 @@ use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
+
+static DELIVERY_LAG: MaxGauge = MaxGauge::new(DELIVERY_LAG_SECONDS);
+static MIRROR_LAG: MaxGauge = MaxGauge::new(MIRROR_LAG_SECONDS);
 
 /// Keeps the feeds of a group.
 pub(crate) struct Feeds {
@@ -212,7 +216,7 @@ impl Feeds {
         self.show(survey);
     }
 
-    /// Moves the gauges by the difference, since the jobs of all groups and disks of a process share them.
+    /// Replaces this job's share of the gauges, since the jobs of all groups and disks of a process share them.
     fn show(&mut self, survey: Survey) {
         let states = [(Health::Active, "active"), (Health::Lagging, "lagging"), (Health::Expired, "expired")];
         for (health, state) in states {
@@ -224,14 +228,12 @@ impl Feeds {
             let count = |survey: &Survey| f64::from(survey.deliveries.get(state).copied().unwrap_or(0));
             metrics::gauge!(DELIVERIES, "state" => state).increment(count(&survey) - count(&self.survey));
         }
-        let difference = survey.delivery_lag_seconds as f64 - self.survey.delivery_lag_seconds as f64;
-        metrics::gauge!(DELIVERY_LAG_SECONDS).increment(difference);
+        DELIVERY_LAG.replace(self.survey.delivery_lag_seconds, survey.delivery_lag_seconds);
         for state in ["filling", "following", "failing", "paused", "split"] {
             let count = |survey: &Survey| f64::from(survey.mirrors.get(state).copied().unwrap_or(0));
             metrics::gauge!(MIRRORS, "state" => state).increment(count(&survey) - count(&self.survey));
         }
-        let difference = survey.mirror_lag_seconds as f64 - self.survey.mirror_lag_seconds as f64;
-        metrics::gauge!(MIRROR_LAG_SECONDS).increment(difference);
+        MIRROR_LAG.replace(self.survey.mirror_lag_seconds, survey.mirror_lag_seconds);
         self.survey = survey;
     }
 }

@@ -22,6 +22,7 @@ mod input;
 mod job;
 mod lifecycle;
 mod lost_nodes;
+mod max_gauge;
 mod mirrors;
 mod placement;
 mod queues;
