@@ -105,6 +105,16 @@ impl Store {
         eventually(name, PATIENCE, ask).expect("the metric changes");
     }
 
+    /// The status of its mirror `copy`, once that contains the text.
+    fn await_mirror(&self, wanted: &str) -> String {
+        let ask = || {
+            let text =
+                self.expect(200, &Request::new("GET", "/_esker/Mirrors?action=show&bucket=copy")).text();
+            if text.contains(wanted) { Ok(text) } else { Err(text) }
+        };
+        eventually(wanted, PATIENCE, ask).expect("the mirror says so")
+    }
+
     fn metric(&self, name: &str) -> u64 {
         self.cluster.nodes().iter().map(|node| metric(node, name)).sum()
     }
@@ -246,24 +256,16 @@ fn status_reports_what_a_corrected_clock_leaves_behind() {
 #[test]
 fn a_mirror_that_waits_for_a_future_date_does_not_pass_for_current() {
     let (source, mut store) = (Store::alone(options(0)), Store::alone(options(0)));
-    let await_status = |store: &Store, wanted: &str| {
-        let ask = || {
-            let text =
-                store.expect(200, &Request::new("GET", "/_esker/Mirrors?action=show&bucket=copy")).text();
-            if text.contains(wanted) { Ok(text) } else { Err(text) }
-        };
-        eventually(wanted, PATIENCE, ask).expect("the mirror says so")
-    };
     add_store(store.cluster.node(0), "main", &source.cluster.node(0).endpoint());
     esker_aws(store.cluster.node(0), &["mirror", "add", "main/plain", "copy"]).success();
-    await_status(&store, r#""open":true"#);
+    store.await_mirror(r#""open":true"#);
     esker_aws(store.cluster.node(0), &["reader", "add", "plain", "indexer"]).success();
     store.expect(200, &put("/plain/unread", "x"));
     store.offset = -TWO_YEARS;
     store.confirm();
     source.expect(200, &put("/plain/later", "x"));
 
-    let status = await_status(&store, "next change is dated 20");
+    let status = store.await_mirror("next change is dated 20");
     for part in [r#"object \"later\": "#, "to a new bucket", r#""lagSeconds":null"#] {
         assert!(status.contains(part), "{status}");
     }
@@ -273,6 +275,23 @@ fn a_mirror_that_waits_for_a_future_date_does_not_pass_for_current() {
     assert!(refusal.contains("last change is dated 20"), "{refusal}");
     let feed = store.expect(200, &Request::new("GET", "/plain?esker-readers")).text();
     assert!(feed.contains(r#""lagUnknown":true"#), "{feed}");
+}
+
+#[test]
+fn a_source_whose_time_leads_does_not_stop_for_a_mirror_that_could_not_open() {
+    let (mut source, store) = (Store::alone(options(0)), Store::alone(options(0)));
+    source.restart(Duration::minutes(30));
+    source.expect(200, &put("/vault/ahead", "x"));
+    source.restart(Duration::ZERO);
+    add_store(store.cluster.node(0), "main", &source.cluster.node(0).endpoint());
+    add_store(source.cluster.node(0), "standby", &store.cluster.node(0).endpoint());
+    esker_aws(store.cluster.node(0), &["mirror", "add", "main/plain", "copy"]).success();
+    store.await_mirror(r#""state":"following""#);
+
+    let demote = Request::new("POST", "/_esker/Mirrors?action=demote&bucket=plain&of=copy");
+    let refusal = source.expect(409, &demote).text();
+    assert!(refusal.contains("over a minute behind"), "{refusal}");
+    source.expect(200, &put("/plain/new", "x"));
 }
 
 #[test]

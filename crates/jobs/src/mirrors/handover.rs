@@ -6,6 +6,7 @@ use super::api::seconds;
 use super::show::describe;
 use super::{Mirrors, intake, link_of};
 use esker_client::api::mirrors::{KEEP_DEFAULT, Mirror, MirrorState};
+use esker_index::clock::is_future;
 use esker_index::command::{ChangeMirror, Handover, MirrorChange};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetMirror, SourceHead};
@@ -72,6 +73,14 @@ impl Mirrors {
         if !is_meant(&successor) {
             let error = conflict(format!(
                 "{named} is not the mirror that is being promoted. Pass --source-target with a target that leads to that one."
+            ));
+            return Err(remote.abandon(error).await);
+        }
+        // The mirror can't open before its own time has reached this store's, and neither would take writes until then.
+        if is_future(self.objects.now(), head.horizon) {
+            let error = conflict(format!(
+                "Nothing was changed, because {named} is over a minute behind this store's time. If its status shows no lag, \
+                 check both clocks, and whether `esker admin status` here reports that the store's time is ahead."
             ));
             return Err(remote.abandon(error).await);
         }
@@ -150,7 +159,7 @@ impl Mirrors {
                 }
                 Err(ProposeError::Refused(Refusal::TooEarly)) => {
                     return Err(conflict(
-                        "This cluster's clock is behind the source's. Correct it, and repeat the command.",
+                        "This cluster's time is behind the source's. Check both clocks, and repeat the command in a minute.",
                     ));
                 }
                 Err(error) => return Err(s3_error(error)),
