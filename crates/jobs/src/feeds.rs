@@ -238,13 +238,6 @@ impl Feeds {
     }
 }
 
-impl Drop for Feeds {
-    /// The node of a failed disk stops, but its process goes on.
-    fn drop(&mut self) {
-        self.show(Survey::default());
-    }
-}
-
 impl Survey {
     fn count(&self, health: Health) -> usize {
         self.readers.values().filter(|found| found.shown() == health).count()

@@ -24,7 +24,7 @@ pub(crate) trait LeaderJob: Send + 'static {
     /// Does what there is to do now. Dropped when the process stops.
     fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>>;
 
-    /// Called instead of a round while another node leads.
+    /// Called instead of a round while another node leads, and when this node stops.
     fn stand_by(&mut self) {}
 }
 

@@ -88,10 +88,3 @@ impl Queues {
         self.messages = messages;
     }
 }
-
-impl Drop for Queues {
-    /// The node of a failed disk stops, but its process goes on.
-    fn drop(&mut self) {
-        self.show(0);
-    }
-}

@@ -207,13 +207,6 @@ impl Snapshots {
     }
 }
 
-impl Drop for Snapshots {
-    /// The node of a failed disk stops, but its process goes on.
-    fn drop(&mut self) {
-        self.show(Survey::default());
-    }
-}
-
 /// `daily-20261225t0000`. It follows from the slot, so a new leader takes no snapshot twice.
 fn name_of(schedule: SnapshotName, slot: Timestamp) -> Option<SnapshotName> {
     let time = format_amz_date(slot.seconds()).to_ascii_lowercase();

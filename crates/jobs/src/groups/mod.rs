@@ -36,12 +36,6 @@ impl GroupUpkeep {
     }
 }
 
-impl Drop for GroupUpkeep {
-    fn drop(&mut self) {
-        self.show(0);
-    }
-}
-
 /// Most commands of one round.
 const STEPS_MAX: usize = 16;
 

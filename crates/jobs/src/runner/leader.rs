@@ -6,14 +6,25 @@ use esker_cluster::{ViewHandle, WakeUp};
 use esker_rpc::Proposer;
 use esker_types::GroupId;
 
+/// Makes a job withdraw from its gauges when it ends: the node of a failed disk stops, but its process goes on.
+struct Owned(Box<dyn LeaderJob>);
+
+impl Drop for Owned {
+    fn drop(&mut self) {
+        self.0.stand_by();
+    }
+}
+
 /// Runs a job until it is dropped.
 pub(super) async fn run(
     kind: &'static str,
     group: GroupId,
-    mut job: Box<dyn LeaderJob>,
+    job: Box<dyn LeaderJob>,
     proposer: Proposer,
     views: ViewHandle,
 ) {
+    let mut owned = Owned(job);
+    let job = &mut owned.0;
     let mut wake_up = WakeUp::new(&views);
     let mut monitor = Monitor::new(kind, kind.to_owned());
     loop {

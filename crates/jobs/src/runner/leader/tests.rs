@@ -81,6 +81,34 @@ async fn a_job_runs_only_while_its_group_is_led_here() {
     assert!(timeout(SECOND * 10, rounds.recv()).await.is_err(), "it stopped leading");
 }
 
+/// Has a gauge at 1 while it leads.
+struct Shown(Arc<AtomicBool>);
+
+impl LeaderJob for Shown {
+    fn pause(&self, _: &ClusterView) -> Pause {
+        Pause::Interval(DAY)
+    }
+
+    fn round<'a>(&'a mut self, _: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
+        self.0.store(true, Ordering::Relaxed);
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn stand_by(&mut self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_stands_by_when_its_node_stops() {
+    let (views, is_shown) = (ViewHandle::fixed(ClusterView::new(Topology::default())), Arc::default());
+    let job = Box::new(Shown(Arc::clone(&is_shown)));
+    let mut running = Box::pin(run("shown", GroupId::DIRECTORY, job, process(true).1, views));
+    assert!(timeout(SECOND, &mut running).await.is_err() && is_shown.load(Ordering::Relaxed));
+    drop(running);
+    assert!(!is_shown.load(Ordering::Relaxed));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_change_of_the_topology_begins_a_round_at_once() {
     let (process, proposer) = process(true);
