@@ -49,7 +49,7 @@ esker_metric::catalogue! {
     pub(crate) LIFECYCLE_ABORTED = counter("esker_lifecycle_uploads_aborted_total",
         "Unfinished uploads that lifecycle rules aborted");
     pub(crate) FEED_READERS = gauge("esker_feed_readers",
-        "Readers of change feeds, lagging from half of their longest lag; 0 except on the leader")
+        "Readers of change feeds, lagging from half of their longest lag or with an unknown one; 0 except on the leader")
         .by(BY_STATE);
     pub(crate) FEED_CHANGES = gauge("esker_feed_changes",
         "Changes that the feeds of all buckets keep; 0 except on the leader");

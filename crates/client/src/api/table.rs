@@ -157,7 +157,7 @@ calls! {
         AddMirror: POST "Mirrors?action=add" "bucket target of [keep] [rate]" -> Mirror, Strict, Any(&[ManageMirrors]), Five;
         /// Changes a mirror's settings.
         SetMirror: POST "Mirrors?action=set" "bucket [keep] [rate]" -> Mirror, Strict, Any(&[ManageMirrors]), Five;
-        /// Begins a planned promotion at the source. It is refused unless the mirror `of` has this `reader`.
+        /// Begins a planned promotion at the source. It is refused unless the mirror `of` has this `reader` and is under a minute behind.
         Demote: POST "Mirrors?action=demote" "bucket [target] of [reader]" -> Mirror, Strict, Any(&[ManageMirrors]), Five;
         /// Completes a planned promotion, or forces one.
         Promote: POST "Mirrors?action=promote" "bucket [force] [with-settings]" -> Mirror, Strict, Any(&[ManageMirrors]), Five;

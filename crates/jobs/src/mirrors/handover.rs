@@ -80,7 +80,7 @@ impl Mirrors {
         if is_future(self.objects.now(), head.horizon) {
             let error = conflict(format!(
                 "Nothing was changed, because {named} is over a minute behind this store's time. If its status shows no lag, \
-                 check both clocks, and whether `esker admin status` here reports that the store's time is ahead."
+                 check both clocks. If one here was ahead, wait for twice its error; see docs/clocks.md."
             ));
             return Err(remote.abandon(error).await);
         }
