@@ -10,7 +10,7 @@ use esker_env::Disk;
 use esker_kv::Engine;
 use esker_metadata::{Formation, MetadataHandle, MetadataNode, Peer, RaftPlane};
 use esker_rpc::transport::{Incoming, Network};
-use esker_storage::{DataDir, DataDirError};
+use esker_storage::{Affiliation, DataDir, DataDirError};
 use esker_types::{GroupId, NodeId};
 use esker_wal::Wal;
 use std::collections::BTreeMap;
@@ -67,7 +67,8 @@ pub(crate) async fn start(
     let node = MetadataNode::start(components, chosen).await;
     let node = node.map_err(|error| damaged_log::with_file(error, &*world.disk, dir))?;
     damaged_log::forget(&*world.disk, dir)?;
-    if let Some(members) = &settled.begins {
+    // A member has seen the group: if it is gone from this disk, it must not begin anew.
+    if let (Some(members), Affiliation::Adopted(_)) = (&settled.begins, dir.affiliation()) {
         begin(node.handle(), members).await?;
     }
     if alone {

@@ -432,7 +432,7 @@ async fn take_in(
 ) -> Result<(), StartError> {
     let alone = settings.cluster.address().is_empty();
     let member = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
-    if member && !alone {
+    if member && !alone && settled.begins.is_none() {
         return Ok(());
     }
     let given = settings.cluster.new_cluster;

@@ -55,7 +55,7 @@ pub(crate) fn decide(own: &Own, answers: &BTreeMap<String, Answer>) -> Decision 
     match &own.plan {
         None => without_plan(own, answers),
         // From here on members may exist, so nothing but going on is safe.
-        Some(Plan { stage: PlanStage::Begun, .. }) => Decision::Begin,
+        Some(Plan { stage: PlanStage::Starting | PlanStage::Begun, .. }) => Decision::Begin,
         Some(Plan { stage: PlanStage::Chosen, formation }) => with_plan(own, formation, answers),
     }
 }

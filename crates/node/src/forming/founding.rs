@@ -163,15 +163,18 @@ impl Founding {
                 return Err(FoundingError::Refused("there is no plan to begin".to_owned()));
             };
             let cluster = formation.cluster;
-            founding.write(plan, Plan { formation, stage: PlanStage::Begun })?;
+            founding.write(plan, Plan { formation, stage: PlanStage::Starting })?;
             founding.adopt_now(cluster)
         })
         .await
     }
 
-    /// Remembers, durably, that the cluster knows the node.
+    /// Remembers, durably, that the cluster knows the node, and that a founder has set it up.
     pub(crate) async fn mark_member(self: &Arc<Self>) -> Result<(), FoundingError> {
-        self.step(|founding, _| {
+        self.step(|founding, plan| {
+            if let Some(Plan { formation, stage: PlanStage::Starting }) = plan.clone() {
+                founding.write(plan, Plan { formation, stage: PlanStage::Begun })?;
+            }
             founding.dir.mark_member(&*founding.disk)?;
             founding.affiliation.send_replace(founding.dir.affiliation());
             Ok(())

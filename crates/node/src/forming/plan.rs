@@ -23,7 +23,9 @@ pub(crate) struct Plan {
 pub(crate) enum PlanStage {
     /// Peers are being told. Members may still change.
     Chosen,
-    /// Every peer was told, and the first group may have begun.
+    /// Every peer was told, and the first group may have begun. It may lack its settings, format level and code.
+    Starting,
+    /// The first group has those. Releases up to 0.5.0 wrote this in place of `Starting`, too.
     Begun,
 }
 
@@ -58,7 +60,7 @@ struct StoredMember {
 impl Plan {
     /// Whether the first group may exist.
     pub(crate) fn has_begun(&self) -> bool {
-        self.stage == PlanStage::Begun
+        self.stage != PlanStage::Chosen
     }
 
     /// The plan in a data directory, if there is one.

@@ -2,6 +2,7 @@
 
 use super::expand::expanded;
 use super::founding::FoundingError;
+use super::plan::{Plan, PlanStage};
 use super::seeds::check_one_cluster;
 use super::{Answer, Clearance, Decision, Founding, Waiting, decide};
 use crate::settings::Beginning;
@@ -72,7 +73,7 @@ pub enum SettleError {
 pub struct Settled {
     /// The cluster that it formed, joined, or already had.
     pub cluster: ClusterId,
-    /// The members of the first group, if this node is the one that begins it.
+    /// The members of the first group, if this node is the one that begins it, and has yet to set the cluster up.
     pub(crate) begins: Option<Vec<(NodeId, String)>>,
 }
 
@@ -89,11 +90,12 @@ pub(crate) async fn settle(
     loop {
         let own = founding.own();
         if let Some(cluster) = own.affiliation.cluster() {
-            // A member has seen the group: if it is gone from this disk, it must not begin anew.
+            // A node counts as a member once its log has begun, which is before a founder has set the cluster up.
             let adopted = own.affiliation == Affiliation::Adopted(cluster);
+            let is_unfinished =
+                |plan: &Plan| plan.stage == PlanStage::Starting || adopted && plan.has_begun();
             waiting.end();
-            let begun =
-                own.plan.filter(|plan| adopted && plan.has_begun() && plan.formation.cluster == cluster);
+            let begun = own.plan.filter(|plan| is_unfinished(plan) && plan.formation.cluster == cluster);
             return Ok(Settled { cluster, begins: begun.map(|plan| plan.formation.members) });
         }
         let reason = match beginning {

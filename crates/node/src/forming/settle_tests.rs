@@ -205,6 +205,21 @@ async fn a_node_alone_begins_its_cluster_again_after_a_crash_but_never_as_a_memb
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_founder_that_stops_once_its_log_has_begun_still_sets_its_cluster_up() {
+    let (net, disk) = (Net::default(), SimDisk::new());
+    let first = settled(&net, &start(&net, &disk, "a:1", &Beginning::Alone, 1), &Beginning::Alone, 1).await;
+    net.0.lock().unwrap().clear();
+    DataDir::open(&disk, Path::new("/data"), &SeededRandom::new(1)).unwrap().mark_formed(&disk).unwrap();
+    for begins in [first.begins, None] {
+        let founding = start(&net, &disk, "a:1", &Beginning::Alone, 2);
+        assert_eq!(founding.own().affiliation, Affiliation::Member(first.cluster));
+        assert_eq!(settled(&net, &founding, &Beginning::Alone, 2).await.begins, begins);
+        founding.mark_member().await.unwrap();
+        net.0.lock().unwrap().clear();
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_empty_node_does_not_choose_between_the_clusters_of_its_seeds() {
     let (net, random) = (Net::default(), SeededRandom::new(3));
     for (seed, address) in [(1, "a:1"), (2, "b:1")] {

@@ -166,7 +166,7 @@ impl World {
             }
             Decision::Begin => {
                 let plan = self.nodes[at].own.plan.as_mut().expect("only a plan begins");
-                plan.stage = PlanStage::Begun;
+                plan.stage = PlanStage::Starting;
                 if done > 0 {
                     self.nodes[at].own.affiliation = Affiliation::Adopted(plan.formation.cluster);
                 }
