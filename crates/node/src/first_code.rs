@@ -63,14 +63,14 @@ pub(crate) async fn warn_if_ignored(given: ErasureMode, delay: Duration, views: 
     }
 }
 
-/// Commits the mode, unless the cluster has one.
+/// Commits the mode, unless the cluster has had one.
 pub(crate) async fn commit(mode: ErasureMode, proposals: &Proposals, views: &ViewHandle) {
     if mode == ErasureMode::Off {
         return;
     }
     loop {
         let error = match views.refresh().await {
-            Ok(view) if view.erasure().settings.mode != ErasureMode::Off => return,
+            Ok(view) if view.erasure().ever_on || view.erasure().settings.mode != ErasureMode::Off => return,
             Ok(_) if proposals.level() < FormatLevel::Five => {
                 tracing::info!(
                     "erasure coding is off below format level 5. To turn it on, run {COMMAND}, then esker admin cluster set --erasure {mode}"

@@ -32,7 +32,7 @@ use esker_metadata::MetadataNode;
 use esker_rpc::transport::NodeAddress;
 use esker_rpc::{AdminApi, BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
-use esker_types::{ErasureMode, FormatLevel, NodeRole};
+use esker_types::{ClusterSettings, ErasureMode, FormatLevel, NodeRole};
 use futures::future::LocalBoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -436,7 +436,13 @@ async fn take_in(
         return Ok(());
     }
     let given = settings.cluster.new_cluster;
-    if let Some(founders) = &settled.begins {
+    // A founder that resumes may have been away for long: it may have been removed, and an operator may have changed the settings.
+    let mut is_set = false;
+    if member && settled.begins.is_some() {
+        registrar.register().await?;
+        is_set = registrar.views.latest().is_none_or(|view| view.settings() != ClusterSettings::default());
+    }
+    if let Some(founders) = settled.begins.as_ref().filter(|_| !is_set) {
         let agreed = given.agreed(founders.iter().map(|(_, address)| address.as_str()));
         let agreed = CommandBody::from(SetClusterSettings { settings: agreed });
         while let Err(error) = registrar.proposals.propose(agreed.clone()).await {

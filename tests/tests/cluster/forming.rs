@@ -84,3 +84,32 @@ async fn a_node_without_the_secret_is_kept_out_and_an_operator_without_it_learns
     cluster.await_healthy();
     assert_eq!(cluster.status(1).expect("a status").nodes().len(), 4);
 }
+
+/// Restarts the founder with the plan that a crash just after the first election leaves.
+fn resume_founder(cluster: &mut Cluster, flags: &[&str]) {
+    let plan = |cluster: &Cluster, index: usize| cluster.node(index).data_dir().join("forming.toml");
+    let founder = (0..3).find(|index| plan(cluster, *index).exists()).expect("one has the plan");
+    let text = std::fs::read_to_string(plan(cluster, founder)).expect("it is readable");
+    assert!(text.contains("\"begun\""), "{text}");
+    cluster.node_mut(founder).kill9();
+    std::fs::write(plan(cluster, founder), text.replace("\"begun\"", "\"starting\"")).expect("it is written");
+    cluster.node_mut(founder).start_with(flags);
+    cluster.await_healthy();
+    assert_eq!(std::fs::read_to_string(plan(cluster, founder)).ok(), Some(text));
+}
+
+#[test]
+fn an_interrupted_founder_sets_its_cluster_up_but_keeps_what_an_operator_has_set() {
+    let mut cluster = Cluster::stopped(Options::nodes(3)).expect("there is room for a cluster");
+    (0..3).for_each(|index| cluster.node_mut(index).start_with(&["--hold-upgrade"]));
+    cluster.await_healthy();
+    let ask = |cluster: &Cluster, args: &[&str]| cluster.admin(0, args).success();
+    assert!(!ask(&cluster, &["upgrade", "status"]).contains("the upgrade is finished"));
+
+    resume_founder(&mut cluster, &["--replicas", "2"]);
+    assert!(ask(&cluster, &["upgrade", "status"]).contains("the upgrade is finished"));
+    assert!(ask(&cluster, &["status"]).contains("2 replicas"));
+
+    resume_founder(&mut cluster, &["--replicas", "1"]);
+    assert!(ask(&cluster, &["status"]).contains("2 replicas"));
+}
