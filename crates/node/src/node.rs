@@ -23,7 +23,9 @@ use crate::unjoined_node::UnjoinedNode;
 use esker_client::api::cluster::upgrade::COMMAND;
 use esker_cluster::background::Background;
 use esker_cluster::stripe::Census;
-use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions};
+use esker_cluster::{
+    ClusterView, DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions,
+};
 use esker_env::{Clock, Load};
 use esker_gateway::IdentityKeys;
 use esker_index::command::{CommandBody, SetClusterSettings};
@@ -144,7 +146,7 @@ impl Node {
         access.go_on(follow(registrar.clone(), given));
 
         if settled.begins.is_none() {
-            end_upgrade(&unjoined_node, settled, settings, world, &registrar).await;
+            end_upgrade(&unjoined_node, settled, None, settings, world, &registrar).await;
         }
         if let Some(given) = settings.cluster.new_cluster.erasure {
             let delay = if is_restart { Duration::ZERO } else { first_code::FORMING_TIME };
@@ -436,28 +438,37 @@ async fn take_in(
         return Ok(());
     }
     let given = settings.cluster.new_cluster;
-    // A founder that resumes may have been away for long: it may have been removed, and an operator may have changed the settings.
-    let mut is_set = false;
-    if member && settled.begins.is_some() {
-        registrar.register().await?;
-        is_set = registrar.views.latest().is_none_or(|view| view.settings() != ClusterSettings::default());
-    }
-    if let Some(founders) = settled.begins.as_ref().filter(|_| !is_set) {
+    // The other founders serve without this one, so it may resume after any time, and after operators have acted.
+    let found = if member && settled.begins.is_some() { Some(await_view(registrar).await?) } else { None };
+    let mut has_other_settings = false;
+    if let Some(founders) = &settled.begins {
         let agreed = given.agreed(founders.iter().map(|(_, address)| address.as_str()));
-        let agreed = CommandBody::from(SetClusterSettings { settings: agreed });
-        while let Err(error) = registrar.proposals.propose(agreed.clone()).await {
-            tracing::info!(%error, "waiting for the cluster's first group");
-            tokio::time::sleep(PAUSE).await;
+        has_other_settings = found.as_ref().is_some_and(|view| !may_replace_settings(view, agreed));
+        if has_other_settings {
+            tracing::warn!(
+                "the cluster went into service without this founder, and keeps its settings: esker admin cluster set changes them"
+            );
+        } else {
+            let agreed = CommandBody::from(SetClusterSettings { settings: agreed });
+            while let Err(error) = registrar.proposals.propose(agreed.clone()).await {
+                tracing::info!(%error, "waiting for the cluster's first group");
+                tokio::time::sleep(PAUSE).await;
+            }
         }
     }
     registrar.register().await?;
     // Before the mark, after which no restart would repeat this.
     if settled.begins.is_some() {
-        let end_upgrade = || end_upgrade(unjoined_node, settled, settings, world, registrar);
+        let end_upgrade =
+            || end_upgrade(unjoined_node, settled, found.as_deref(), settings, world, registrar);
         let is_finished = || registrar.proposals.level() >= FormatLevel::NEWEST;
         // A store of the first release begins its cluster now, but is an upgraded one.
         let is_upgraded = unjoined_node.dir.predates_clusters();
-        let mode = if is_upgraded { given.erasure.unwrap_or(ErasureMode::Off) } else { given.mode() };
+        let mode = if is_upgraded || has_other_settings {
+            given.erasure.unwrap_or(ErasureMode::Off)
+        } else {
+            given.mode()
+        };
         let is_needed = mode != ErasureMode::Off && settings.upgrade != UpgradeEnd::Held;
         first_code::reach_level(end_upgrade, || is_needed && !is_finished()).await;
         first_code::commit(mode, &registrar.proposals, &registrar.views).await;
@@ -466,11 +477,30 @@ async fn take_in(
     Ok(())
 }
 
+/// The current topology. A node that was removed gets none, and learns of that by registering.
+async fn await_view(registrar: &Registrar) -> Result<Arc<ClusterView>, StartError> {
+    loop {
+        registrar.register().await?;
+        if let Ok(Ok(view)) = tokio::time::timeout(TOPOLOGY_TIMEOUT, registrar.views.refresh()).await {
+            return Ok(view);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Whether a founder that resumes may still propose its settings: they override no operator's, and no data loses redundancy.
+fn may_replace_settings(view: &ClusterView, agreed: ClusterSettings) -> bool {
+    let current = view.settings();
+    let is_lower = agreed.replicas < current.replicas || agreed.voters < current.voters;
+    current == agreed || current == ClusterSettings::default() && (!is_lower || view.placements().is_empty())
+}
+
 /// Raises the format level to the newest where nobody needs an older one: on a node alone, and in a cluster that has just been
-/// formed by nodes that all know it.
+/// formed by nodes that all know it. For a founder that resumes, so must the nodes that it has `found`.
 async fn end_upgrade(
     unjoined_node: &UnjoinedNode,
     settled: &Settled,
+    found: Option<&ClusterView>,
     settings: &Settings,
     world: &World,
     registrar: &Registrar,
@@ -485,7 +515,10 @@ async fn end_upgrade(
         tracing::info!("the upgrade is held: an older release can still use this data directory");
         return;
     }
-    let members = settled.begins.iter().flatten().filter(|(node, _)| *node != registrar.node);
+    let founders = settled.begins.iter().flatten().map(|(node, address)| (*node, address));
+    let joined = found.into_iter().flat_map(ClusterView::nodes).filter(|(_, record)| record.takes_part());
+    let members = founders.chain(joined.map(|(node, record)| (*node, &record.info.address)));
+    let members = members.filter(|(node, _)| *node != registrar.node);
     let answers = ask(&*registrar.peers, members.map(|(_, address)| address)).await;
     let knows = |answer: &Answer| matches!(answer, Answer::Said(hello) if hello.levels.newest >= newest);
     if !answers.values().all(knows) {

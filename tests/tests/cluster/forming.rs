@@ -99,17 +99,18 @@ fn resume_founder(cluster: &mut Cluster, flags: &[&str]) {
 }
 
 #[test]
-fn an_interrupted_founder_sets_its_cluster_up_but_keeps_what_an_operator_has_set() {
+fn an_interrupted_founder_sets_its_cluster_up_but_lowers_and_replaces_no_setting() {
     let mut cluster = Cluster::stopped(Options::nodes(3)).expect("there is room for a cluster");
     (0..3).for_each(|index| cluster.node_mut(index).start_with(&["--hold-upgrade"]));
     cluster.await_healthy();
     let ask = |cluster: &Cluster, args: &[&str]| cluster.admin(0, args).success();
     assert!(!ask(&cluster, &["upgrade", "status"]).contains("the upgrade is finished"));
 
-    resume_founder(&mut cluster, &["--replicas", "2"]);
-    assert!(ask(&cluster, &["upgrade", "status"]).contains("the upgrade is finished"));
-    assert!(ask(&cluster, &["status"]).contains("2 replicas"));
-
-    resume_founder(&mut cluster, &["--replicas", "1"]);
-    assert!(ask(&cluster, &["status"]).contains("2 replicas"));
+    // It may raise the default, but neither lower it nor replace what was set.
+    for (flag, kept) in [("2", "3 replicas"), ("4", "4 replicas"), ("5", "4 replicas")] {
+        resume_founder(&mut cluster, &["--replicas", flag]);
+        assert!(ask(&cluster, &["upgrade", "status"]).contains("the upgrade is finished"));
+        let status = ask(&cluster, &["status"]);
+        assert!(status.contains(kept), "--replicas {flag}: {status}");
+    }
 }
