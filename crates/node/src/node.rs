@@ -464,10 +464,10 @@ async fn take_in(
         let is_finished = || registrar.proposals.level() >= FormatLevel::NEWEST;
         // A store of the first release begins its cluster now, but is an upgraded one.
         let is_upgraded = unjoined_node.dir.predates_clusters();
-        let mode = if is_upgraded || has_other_settings {
-            given.erasure.unwrap_or(ErasureMode::Off)
-        } else {
-            given.mode()
+        let mode = match (has_other_settings, is_upgraded) {
+            (true, _) => ErasureMode::Off,
+            (false, true) => given.erasure.unwrap_or(ErasureMode::Off),
+            (false, false) => given.mode(),
         };
         let is_needed = mode != ErasureMode::Off && settings.upgrade != UpgradeEnd::Held;
         first_code::reach_level(end_upgrade, || is_needed && !is_finished()).await;
@@ -480,10 +480,11 @@ async fn take_in(
 /// The current topology. A node that was removed gets none, and learns of that by registering.
 async fn await_view(registrar: &Registrar) -> Result<Arc<ClusterView>, StartError> {
     loop {
-        registrar.register().await?;
         if let Ok(Ok(view)) = tokio::time::timeout(TOPOLOGY_TIMEOUT, registrar.views.refresh()).await {
             return Ok(view);
         }
+        // Only now, since the last founder's registration lets the leader place data by the default settings.
+        registrar.register().await?;
         tokio::time::sleep(PAUSE).await;
     }
 }
