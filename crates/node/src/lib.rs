@@ -3,6 +3,7 @@
 //! [`unjoined_node::UnjoinedNode`] opens the data directory and settles on a cluster; [`started_node::StartedNode`] runs the roles.
 
 pub mod address_book;
+mod admission;
 pub mod background;
 pub mod backup_service;
 mod backup_suspects;
