@@ -11,7 +11,7 @@ use crate::telemetry::{
     MIRRORS,
 };
 use esker_cluster::{ClusterView, Interrupted};
-use esker_index::clock::is_future;
+use esker_index::clock::{age_seconds, is_future};
 use esker_index::command::{ChangeDelivery, DeliveryChange, TrimFeed};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{
@@ -189,7 +189,8 @@ impl Feeds {
             *survey.mirrors.entry(mirrors::state(mirror).to_string()).or_default() += 1;
             if mirror.record.link.as_ref().is_some_and(|link| link.stage == MirrorStage::Open) {
                 let lag_seconds = mirrors::as_of(mirror, now)
-                    .map_or(unknown_lag_seconds, |as_of| now.millis().saturating_sub(as_of.millis()) / 1000);
+                    .and_then(|as_of| age_seconds(as_of, now))
+                    .unwrap_or(unknown_lag_seconds);
                 survey.mirror_lag_seconds = survey.mirror_lag_seconds.max(lag_seconds);
             }
         }
