@@ -116,6 +116,7 @@ pub fn start_user_jobs(gateway: &Gateway, load: Load, stop: &CancellationToken) 
 
 fn background_settings(settings: &Settings) -> BackgroundSettings {
     BackgroundSettings {
+        owns_gauges: settings.cluster.disk_node.is_none(),
         move_bytes_per_second: NonZeroU64::new(settings.cluster.move_bytes_per_second)
             .unwrap_or(NonZeroU64::MIN),
         orphan_age: settings.orphan_age,

@@ -190,9 +190,13 @@ impl ConsoleProbe {
         ConsoleProbe { node, metrics, buckets, waiting, started }
     }
 
-    /// Answers for this node from now on.
+    /// Answers for this node from now on, also in the gauges of the cluster.
     pub fn show(&self, node: Option<Arc<NodeProbe>>) {
-        self.node.send_replace(node);
+        let previous = self.node.send_replace(node.clone());
+        if previous.as_ref().map(Arc::as_ptr) != node.as_ref().map(Arc::as_ptr) {
+            previous.inspect(|previous| previous.background.set_owns_gauges(false));
+            node.inspect(|node| node.background.set_owns_gauges(true));
+        }
     }
 
     fn node(&self) -> Option<Arc<NodeProbe>> {

@@ -64,6 +64,7 @@ async fn three_disks_wait_for_the_operator_who_brings_back_even_a_lost_majority(
         let of_first: Vec<&str> = metrics.lines().filter(|line| line.contains(&first)).collect();
         let is_shown = of_first == [format!("esker_storage_disk_in_use{{disk=\"{first}\"}} 0")]
             && metrics.contains(&format!("esker_metadata_voters{{group=\"0\",disk=\"{second}\"}} 3"))
+            && http::metric(server, "esker_cluster_placement_groups_under_replicated") > 0
             && metrics.contains("esker_storage_disks{state=\"failed\"} 1");
         if is_shown { Ok(()) } else { Err(metrics) }
     });

@@ -55,7 +55,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use task_context::TaskContext;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -90,6 +90,7 @@ pub struct Background {
     views: ViewHandle,
     liveness: Arc<Liveness>,
     counters: Arc<Counters>,
+    owns_gauges: watch::Sender<bool>,
     tasks: TaskTracker,
 }
 
@@ -112,6 +113,7 @@ impl Background {
             views: views.clone(),
             liveness: Arc::default(),
             counters: Arc::default(),
+            owns_gauges: watch::Sender::new(settings.owns_gauges),
             tasks: TaskTracker::new(),
         };
         let interval = settings.ping_interval;
@@ -145,7 +147,8 @@ impl Background {
             });
         }
         let (observed, liveness) = (views.clone(), background.liveness());
-        background.spawn(stop, async move { update_gauges(&observed, &liveness, interval).await });
+        let owns = background.owns_gauges.subscribe();
+        background.spawn(stop, async move { update_gauges(&observed, &liveness, owns, interval).await });
         let liveness = background.liveness();
         background.spawn(stop, async move { liveness.run(&views, &nodes, interval, &is_voter).await });
         background.tasks.close();
@@ -192,6 +195,12 @@ impl Background {
         });
     }
 
+    /// Says whether the gauges of the cluster show this node's view of it. A process has one set of them, which the nodes of
+    /// its disks would otherwise overwrite in turn.
+    pub fn set_owns_gauges(&self, owns: bool) {
+        self.owns_gauges.send_replace(owns);
+    }
+
     /// Waits until all tasks have stopped.
     pub async fn stopped(&self) {
         self.tasks.wait().await;
@@ -225,14 +234,23 @@ impl Background {
 }
 
 /// Updates the gauges that show the cluster, until it is dropped. A task of its own, because the others wait for nodes.
-async fn update_gauges(views: &ViewHandle, liveness: &Liveness, interval: Duration) {
+async fn update_gauges(
+    views: &ViewHandle,
+    liveness: &Liveness,
+    mut owns: watch::Receiver<bool>,
+    interval: Duration,
+) {
     let (started, mut waiting) = (Instant::now(), 0);
     for round in 0_usize.. {
+        let was_owner = *owns.borrow();
+        if owns.wait_for(|owns| *owns).await.is_err() {
+            return;
+        }
         let view = views.latest();
         // It takes a whole plan, so the more placement groups there are, the less often it is renewed.
         let rounds =
             view.as_ref().map_or(0, |view| view.placements().len()) / usize::from(PlacementGroup::BASE);
-        if round.is_multiple_of(rounds.max(1)) {
+        if !was_owner || round.is_multiple_of(rounds.max(1)) {
             waiting = view.as_ref().map_or(0, |view| pending_moves(view, &|node| liveness.of(node)));
         }
         // A metadata layer that never answered has been silent since this process started.

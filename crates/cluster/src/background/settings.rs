@@ -23,6 +23,8 @@ pub struct BackgroundSettings {
     pub orphan_age: Duration,
     /// How often each storage node is pinged, and how long it may take to answer.
     pub ping_interval: Duration,
+    /// Whether the node [owns the cluster's gauges](super::Background::set_owns_gauges) from its start.
+    pub owns_gauges: bool,
 }
 
 /// 100 MiB.
@@ -40,6 +42,7 @@ impl Default for BackgroundSettings {
             misplaced_interval: HOUR,
             orphan_age: 24 * HOUR,
             ping_interval: Duration::from_secs(2),
+            owns_gauges: true,
         }
     }
 }
