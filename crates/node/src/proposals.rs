@@ -106,11 +106,9 @@ impl Proposals {
             Ok(Err(Refusal::NoSuchNode)) => Err(ControlError::NoSuchNode(node)),
             Ok(Err(Refusal::NodeGone)) => Err(ControlError::Gone(node)),
             // A node with a wrong clock gives deadlines that are past, or too far ahead, until it hears of the leader's.
-            Ok(Err(refusal @ (Refusal::Expired | Refusal::DeadlineTooLate))) => {
-                Err(ControlError::Unavailable(format!(
-                    "{refusal}; the clock of the node that was asked may be wrong"
-                )))
-            }
+            Ok(Err(refusal)) if refusal.is_untimely() => Err(ControlError::Unavailable(format!(
+                "{refusal}; the clock of the node that was asked may be wrong"
+            ))),
             Ok(Err(refusal)) => Err(ControlError::Refused(format!("node {node}: {refusal}"))),
             Err(error) => Err(ControlError::Unavailable(error.to_string())),
         }

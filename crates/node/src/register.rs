@@ -102,7 +102,7 @@ impl Registrar {
         match self.proposals.propose_within(body, OWN_LIMIT).await {
             Ok(Ok(())) => Ok(Attempt::Registered),
             Ok(Err(Refusal::NodeGone)) => Err(StartError::Gone(NodeState::Lost)),
-            Ok(Err(refusal @ (Refusal::Expired | Refusal::DeadlineTooLate))) => {
+            Ok(Err(refusal)) if refusal.is_untimely() => {
                 Ok(Attempt::Nobody(format!("{refusal}; this node's clock may be wrong")))
             }
             Ok(Err(refusal)) => Err(StartError::Refused(refusal.to_string())),

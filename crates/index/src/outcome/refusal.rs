@@ -229,6 +229,13 @@ wire! {
     };
 }
 
+impl Refusal {
+    /// Whether it was refused for its deadline. That is not remembered, so another copy of the command may have another outcome.
+    pub fn is_untimely(self) -> bool {
+        matches!(self, Refusal::Expired | Refusal::DeadlineTooLate)
+    }
+}
+
 impl From<PositionError> for Refusal {
     fn from(error: PositionError) -> Refusal {
         match error {

@@ -107,7 +107,7 @@ impl Group {
             };
             match attempt {
                 // An earlier attempt may have been applied before this one was found to be late.
-                Ok(Err(Refusal::Expired)) if trace.maybe_logged() => break,
+                Ok(Err(refusal)) if refusal.is_untimely() && trace.maybe_logged() => break,
                 Ok(outcome) => return Ok(outcome),
                 Err(NotDone::Failed(error)) => return Err(after(trace, error)),
                 Err(NotDone::NotLeader(now)) => trace = trace.max(now),

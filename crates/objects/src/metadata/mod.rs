@@ -20,7 +20,7 @@ use crate::breaker::Breakers;
 use crate::observer::{self, Stage};
 use esker_env::{Backoff, Clock, Random};
 use esker_index::clock::GroupClock;
-use esker_index::command::{CommandBody, Discard};
+use esker_index::command::{Command, CommandBody, Discard};
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, GetGroupClock, Query, TypedQuery};
 use esker_rpc::{Metadata, MetadataError, Proposal};
@@ -202,7 +202,9 @@ impl MetadataClient {
         let mut proposal = Proposal::new(body, lifetime, &*self.clock, &*self.random);
         if let Some(deadline) = deadline {
             proposal.deadline = deadline;
-            lifetime = Duration::from_millis(deadline.millis().saturating_sub(self.clock.now().millis()));
+            let left = deadline.millis().saturating_sub(self.clock.now().millis());
+            // The time may have been set back since the deadline was given.
+            lifetime = Duration::from_millis(left.min(Command::LIFETIME_MILLIS_MAX));
         }
         let (mut backoff, began) = (BACKOFF, Instant::now());
         let mut uncertain = false;
@@ -261,7 +263,7 @@ fn judge(outcome: Outcome, uncertain: bool) -> Result<Done, ProposeError> {
     match outcome {
         Ok(done) => Ok(done),
         // Outcomes are kept until the deadline, so a late retry can't tell what became of the first try.
-        Err(Refusal::Expired) if uncertain => Err(ProposeError::Unknown),
+        Err(refusal) if uncertain && refusal.is_untimely() => Err(ProposeError::Unknown),
         Err(refusal) => Err(ProposeError::Refused(refusal)),
     }
 }
@@ -272,6 +274,14 @@ mod tests {
     use esker_env::{SeededRandom, SystemClock};
     use esker_index::command::RaiseLevel;
     use esker_rpc::testing::MemoryMetadata;
+
+    #[test]
+    fn an_untimely_retry_says_nothing_about_an_uncertain_attempt() {
+        for refusal in [Refusal::Expired, Refusal::DeadlineTooLate] {
+            assert!(matches!(judge(Err(refusal), true), Err(ProposeError::Unknown)));
+            assert!(matches!(judge(Err(refusal), false), Err(ProposeError::Refused(_))));
+        }
+    }
 
     #[tokio::test]
     async fn what_needs_a_later_format_level_is_refused_until_the_upgrade_is_finished() {

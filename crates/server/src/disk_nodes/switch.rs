@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use esker_env::{Clock, Load};
 use esker_gateway::IdentityKeys;
 use esker_iam::IdentityKey;
-use esker_index::outcome::{Outcome, Refusal};
+use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
 use esker_node::open_stores::World;
 use esker_rpc::{
@@ -92,7 +92,7 @@ fn stopped() -> ControlError {
 /// What the result of a repeated command means: the attempt that was cut off may have been applied.
 fn repeated(result: Result<Outcome, MetadataError>) -> Result<Outcome, MetadataError> {
     match result {
-        Ok(Err(Refusal::Expired)) => Err(MetadataError::Unknown(STOPPED.to_owned())),
+        Ok(Err(refusal)) if refusal.is_untimely() => Err(MetadataError::Unknown(STOPPED.to_owned())),
         Ok(outcome) => Ok(outcome),
         Err(error) => Err(MetadataError::Unknown(error.to_string())),
     }
@@ -198,11 +198,17 @@ impl AdminApi for Switch {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use esker_index::outcome::Refusal;
 
     #[test]
     fn a_repeated_command_is_never_reported_as_not_applied_unless_the_state_machine_says_so() {
         let unavailable = MetadataError::Unavailable("no leader".to_owned());
-        for result in [Ok(Err(Refusal::Expired)), Err(MetadataError::Full), Err(unavailable)] {
+        for result in [
+            Ok(Err(Refusal::Expired)),
+            Ok(Err(Refusal::DeadlineTooLate)),
+            Err(MetadataError::Full),
+            Err(unavailable),
+        ] {
             assert!(matches!(repeated(result), Err(MetadataError::Unknown(_))));
         }
         assert_eq!(repeated(Ok(Err(Refusal::PreconditionFailed))), Ok(Err(Refusal::PreconditionFailed)));

@@ -169,8 +169,8 @@ impl RemoteMetadata {
         match reply.result {
             Some(propose_reply::Result::Outcome(bytes)) => match OutcomeRecord::decode(bytes) {
                 // An earlier attempt may have been applied before this one was found to be late.
-                Ok(OutcomeRecord(Err(Refusal::Expired))) if unclear => {
-                    Attempt::Unclear("the deadline passed meanwhile".to_owned())
+                Ok(OutcomeRecord(Err(refusal))) if unclear && refusal.is_untimely() => {
+                    Attempt::Unclear(refusal.to_string())
                 }
                 Ok(OutcomeRecord(outcome)) => Attempt::Answered(outcome),
                 Err(error) => Attempt::Unclear(error.to_string()),
