@@ -19,7 +19,7 @@ const AHEAD_MILLIS_MAX: u64 = 2 * HOUR_MILLIS;
 /// A longer gap between commands is a jump: more than a night's downtime, less than a wrong date.
 const GAP_MILLIS_MAX: u64 = 20 * HOUR_MILLIS;
 /// How much the clock may gain on the monotonic clock, in any number of steps, before that is a jump.
-const GAIN_MILLIS_MAX: u64 = 5 * 60_000;
+pub(crate) const GAIN_MILLIS_MAX: u64 = 5 * 60_000;
 /// How far a further group may be ahead of group 0. Every command for it has that much less time.
 const LEAD_MILLIS_MAX: u64 = 5_000;
 /// How far a new date may seem to be ahead, because groups, nodes and a mirror's source differ a little in their time.
@@ -210,7 +210,7 @@ impl GroupClock {
     /// The state of `group` after an adjustment.
     #[must_use]
     pub(crate) fn adjusted(self, adjustment: AdjustTime, group: GroupId) -> GroupClock {
-        // Deadlines that the jump made pass must stay passed, or a command whose outcome was forgotten could apply twice.
+        // Deadlines that a right clock gave before the jump stay passed, since others may have relied on that.
         let margin = Command::LIFETIME_MILLIS_MAX;
         let (time, jump) = match adjustment {
             AdjustTime::Confirm(reading) if is_far_ahead(self.time, reading) => {
@@ -242,6 +242,12 @@ impl GroupClock {
         };
         let set_back = (time < self.time).then_some(Leap { from: self.time, to: time }).or(self.set_back());
         GroupClock { time, history: Some(ClockHistory { jump, set_back }) }
+    }
+
+    /// Whether the step from `before` may not be time that has really passed, so that a later step may undo it.
+    pub(crate) fn has_leapt_from(self, before: GroupClock) -> bool {
+        let is_doubted = self.jump().map(Leap::micros) > before.jump().map(Leap::micros);
+        self.history.is_some() && (is_doubted || self.time < before.time || !agree(self.time, before.time))
     }
 
     /// Whether a command was dated just before the time was set back, and would undo that.

@@ -207,7 +207,7 @@ impl State {
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}
             RowKind::GroupCount | RowKind::Assignment | RowKind::BytesElsewhere => {}
-            RowKind::ShardBan | RowKind::BatchWindow | RowKind::Restored => {}
+            RowKind::ShardBan | RowKind::BatchWindow | RowKind::Restored | RowKind::OutcomeHold => {}
             RowKind::PastStart | RowKind::Second | RowKind::History | RowKind::LifecycleWalk => {}
             RowKind::BatchJob
             | RowKind::BatchDetail

@@ -297,6 +297,11 @@ pub fn outcome(deadline: Timestamp, request: RequestId) -> Vec<u8> {
     RowKind::Outcome.key().raw(&deadline.0.to_be_bytes()).raw(request.as_bytes()).0
 }
 
+/// The hold on skipped outcomes.
+pub fn outcome_hold() -> Vec<u8> {
+    RowKind::OutcomeHold.key().0
+}
+
 /// Where outcomes with this deadline or a later one start.
 pub fn outcomes_from(deadline: Timestamp) -> Vec<u8> {
     RowKind::Outcome.key().raw(&deadline.0.to_be_bytes()).0

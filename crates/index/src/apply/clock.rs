@@ -15,7 +15,6 @@ pub(crate) fn adjust(context: &mut Context<'_>, adjustment: AdjustTime) -> Appli
     let now = context.time();
     if now < before.time {
         // Each of these would stall its upkeep until the abandoned time comes.
-        context.group.outcomes_from = context.group.outcomes_from.min(now);
         context.group.completed_from = context.group.completed_from.min(now);
         context.rows.delete(keys::report(ReportSource::Walk));
         rewrite(context, RowKind::GarbageHold, |hold: GarbageHold| {

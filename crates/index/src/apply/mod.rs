@@ -189,13 +189,14 @@ fn apply_until(
         return Ok(first);
     }
     let mut record: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
+    let before = record.clock();
     // If the clock really returns to the abandoned time, the leader commits one of these first.
-    if record.clock().is_abandoned(command.proposed_at)
+    if before.is_abandoned(command.proposed_at)
         && !matches!(command.body.time_adjustment(), Some(AdjustTime::Tick | AdjustTime::Doubt(_)))
     {
         refuse!(Refusal::DeadlineTooLate);
     }
-    record.set_clock(record.clock().advanced(command.proposed_at));
+    record.set_clock(before.advanced(command.proposed_at));
     let mut context = Context {
         rows,
         group: record,
@@ -224,7 +225,7 @@ fn apply_until(
     if outcome.is_err() && bounded {
         settle_new_data(&mut context)?;
     }
-    expiry::expire(&mut context)?;
+    expiry::expire(&mut context, before)?;
     let record = context.group;
     context.save(keys::group(), &record);
     // A refusal of a late command repeats by itself, and one whose deadline is out of bounds would be kept too long.

@@ -119,6 +119,8 @@ row_kinds! {
     RemovedNode = [b'J'], Cluster, Nothing, DropTopology;
     /// Deadline, request id: the outcome of a command.
     Outcome = [b'R'], Cluster, Nothing, Leave;
+    /// No fields: `OutcomeHold`.
+    OutcomeHold = [b'g', 7], Cluster, Nothing, Leave;
     /// No fields: `TopologyRecord`. Group 0 only.
     Topology = [b'S'], Cluster, Nothing, DropTopology;
     /// Placement group: `PlacementState`. Group 0 only.

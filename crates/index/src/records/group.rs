@@ -1,6 +1,6 @@
 //! The row of a Raft group.
 
-use super::Record;
+use super::{Record, record};
 use crate::clock::{ClockHistory, GroupClock};
 use crate::codec::{Malformed, Reader, Writer, wire};
 use esker_types::{FormatLevel, ManifestId, RequestId, Timestamp};
@@ -16,7 +16,7 @@ pub struct GroupRecord {
     pub next_garbage: u64,
     /// No garbage entry has a lower number.
     pub first_garbage: u64,
-    /// Outcomes with deadlines below this are gone.
+    /// Outcomes with deadlines below this are gone, except under an [`OutcomeHold`].
     pub outcomes_from: Timestamp,
     /// Completed uploads to be forgotten before this are gone.
     pub completed_from: Timestamp,
@@ -41,6 +41,18 @@ pub struct GroupRecord {
 wire! { base GroupRecord {
     time, last_bucket, next_garbage, first_garbage, outcomes_from, completed_from
 } without { repairs, garbage_entries, garbage_bytes, counted_from, last_inline, level, clock_history } }
+
+/// Keeps the outcomes whose deadlines a leap of the group's time has skipped. Level 6.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OutcomeHold {
+    /// The earliest deadline that it may hold.
+    pub from: Timestamp,
+    /// All that it holds are below this.
+    pub to: Timestamp,
+    /// When it ends, by the group's logical time.
+    pub until: Timestamp,
+}
+record! { "hold on outcomes", OutcomeHold { from, to, until } }
 
 impl GroupRecord {
     /// The group's time with its jumps.

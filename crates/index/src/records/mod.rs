@@ -48,7 +48,7 @@ pub use encryption::{DataEncryption, Encryption, EnvelopeCount};
 pub use erasure::{ErasureRecord, ReportRecord, ReportSource, ShardBan};
 pub use feed::{FeedPhase, FeedRecord, Position, ReaderRecord, ReaderState};
 pub use fork::ForkRecord;
-pub use group::GroupRecord;
+pub use group::{GroupRecord, OutcomeHold};
 pub use groups::{Assignment, GroupCount, GroupEntry, GroupPhase};
 pub use identity::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
 pub use import::{Origin, OriginRecord};

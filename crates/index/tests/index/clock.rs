@@ -10,9 +10,10 @@ use esker_index::command::{
     AdjustTime, Attachments, Command, CommandBody, Discard, Governance, HoldGarbage, NewData, PutBucketLock,
     PutObject, PutRetention, QueueChange, RaiseLevel, Reclaim, SnapshotChange,
 };
+use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{Answer, GetGroupClock, ListFutureBuckets, ListGarbage};
-use esker_index::records::GroupRecord;
+use esker_index::records::{GroupRecord, OutcomeHold};
 use esker_index::{DryRun, dry_run};
 use esker_types::{
     BucketLock, BucketName, DefaultRetention, FormatLevel, GroupId, RequestId, Retention, RetentionMode,
@@ -173,11 +174,11 @@ fn default_retention_counts_from_the_corrected_time_in_a_bucket_with_future_date
 fn no_command_from_before_a_correction_applies_after_it() {
     let mut group = ticking();
     let (real, applied) = (group.now, dated(&group, put("a", NewData::Empty).into()));
-    group.apply(&applied).expect("it is done");
+    let first = group.apply(&applied).expect("it is done");
     skip(&mut group, YEAR);
     let in_flight = dated(&group, put("b", NewData::Empty).into());
     read_clock(&mut group, real, None);
-    assert_eq!(group.apply(&applied), Err(Refusal::Expired), "its outcome was forgotten");
+    assert_eq!(group.apply(&applied), Ok(first));
     assert_eq!(group.apply(&in_flight), Err(Refusal::DeadlineTooLate));
     assert_eq!(clock(&group).doubt(real), None);
 }
@@ -350,6 +351,7 @@ fn further_groups_that_alone_logged_a_jump_apply_no_command_twice_and_share_one_
         let applied = dated(&further, AdjustTime::Tick.into());
         further.apply(&applied).expect("it is done");
         skip(&mut further, YEAR);
+        (0..2).for_each(|_| skip(&mut further, HOUR));
         let now = follow(&mut further, &mut directory, real);
         assert_eq!(now, real.plus_millis(Command::LIFETIME_MILLIS_MAX));
         assert_eq!(further.apply(&applied), Err(Refusal::Expired), "its outcome was forgotten");
@@ -380,7 +382,69 @@ fn group_0_catches_up_with_a_lead_that_is_not_set_back_and_doubts_a_long_one() {
     }
 }
 
+fn outcomes(group: &Group) -> usize {
+    group.rows.iter().filter(|(key, _)| key.starts_with(RowKind::Outcome.tag())).count()
+}
+
+#[test]
+fn a_further_group_that_alone_logged_a_jump_keeps_its_outcomes_while_group_0_leads_the_clock() {
+    let mut directory = ticking();
+    let real = directory.now;
+    step(&mut directory, HOUR);
+    let mut further = founded(directory.now);
+    let applied = dated(&further, AdjustTime::Tick.into());
+    further.apply(&applied).expect("it is done");
+    skip(&mut further, YEAR);
+    assert!(follow(&mut further, &mut directory, real) < applied.deadline);
+    assert!(further.rows.iter().any(|(key, _)| *key == keys::outcome(applied.deadline, applied.request)));
+}
+
+#[test]
+fn a_jump_holds_only_the_outcomes_that_it_skipped_and_only_for_a_while() {
+    let mut group = ticking();
+    // More than one command forgets.
+    (0..40).for_each(|_| _ = add(&mut group, None));
+    let skipped = outcomes(&group);
+    skip(&mut group, YEAR);
+    for minutes in (2..=12).step_by(2) {
+        skip(&mut group, 120_000);
+        (0..3).for_each(|_| _ = add(&mut group, None));
+        assert_eq!(outcomes(&group), if minutes < 10 { skipped + 3 } else { 3 }, "{minutes}");
+    }
+}
+
 proptest! {
+    /// Each step takes a second. It sets the clock, puts a version, and retries all earlier puts.
+    #[test]
+    fn no_retry_applies_twice_however_often_the_clock_jumps_and_is_corrected(
+        errors in prop::collection::vec(prop::sample::select(&[0, 0, HOUR, 3 * HOUR, YEAR, 2 * YEAR][..]), 1..12),
+    ) {
+        let mut group = ticking();
+        skip(&mut group, HOUR);
+        let (mut real, mut puts) = (group.now, Vec::<(Command, Done)>::new());
+        for (number, error) in (1..).zip(errors) {
+            real = real.plus_millis(1_000);
+            let (measured, reading) = (group.now.plus_millis(1_000), real.plus_millis(error));
+            if let Some(doubt) = clock(&group).due_by_measure(reading, measured) {
+                group.now = reading;
+                run(&mut group, doubt);
+            }
+            read_clock(&mut group, reading, None);
+            let request = RequestId(Uuid::from_u128(u128::MAX - number));
+            let new = Command { request, ..dated(&group, put("a", NewData::Empty).into()) };
+            puts.extend(group.apply(&new).map(|done| (new, done)));
+            for (command, first) in &puts {
+                match group.apply(&Command { proposed_at: group.now, ..command.clone() }) {
+                    Ok(again) => prop_assert_eq!(&again, first),
+                    Err(refusal) => prop_assert!(refusal.is_untimely()),
+                }
+            }
+        }
+        (0..4).for_each(|_| skip(&mut group, HOUR));
+        let passed = keys::outcomes_from(Timestamp(0))..keys::outcomes_from(group.now);
+        prop_assert!(!group.rows.iter().any(|(key, _)| passed.contains(&key.to_vec())));
+    }
+
     #[test]
     fn whatever_years_the_clock_shows_expiry_keeps_to_real_time_and_the_right_clock_heals(
         steps in prop::collection::vec((0..10 * HOUR, 0..4u64), 1..12),
@@ -416,6 +480,10 @@ fn the_bytes_of_clocks_are_golden() {
         ("query: future buckets", query(ListFutureBuckets { limit: 4 })),
         ("answer: future buckets", answer_at(level, Answer::ListFutureBuckets(vec![name]))),
         ("command: catch up", command(AdjustTime::CatchUp(Timestamp(8)).into())),
+        (
+            "record: hold on outcomes",
+            record_at(level, OutcomeHold { from: Timestamp(9), to: Timestamp(10), until: Timestamp(11) }),
+        ),
     ];
     pinned(&all, &expect_file!["../golden/level-6-clock.txt"]);
 }
