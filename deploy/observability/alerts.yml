@@ -67,7 +67,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} placement groups of {{ $labels.job }} lack a replica"
-          description: "A node was lost or removed, and what it held is not rebuilt. If no other node can take its place, add one."
+          description: "A disk failed or a node was lost or removed, and what it held is not rebuilt. If no other node can take its place, replace the disk or add a node."
       - alert: EskerHostHasMajority
         expr: max by (job) (esker_cluster_hosts_with_majority) > 0
         for: 15m

@@ -249,7 +249,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "12 placement groups of esker lack a replica"
-              description: "A node was lost or removed, and what it held is not rebuilt. If no other node can take its place, add one."
+              description: "A disk failed or a node was lost or removed, and what it held is not rebuilt. If no other node can take its place, replace the disk or add a node."
       - eval_time: 22m
         alertname: EskerUnderReplicated
         exp_alerts: []

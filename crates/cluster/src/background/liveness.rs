@@ -80,10 +80,10 @@ pub fn unwritable_groups(view: &ClusterView, nodes: &[(NodeId, NodeLiveness)]) -
     view.unwritable(|node| view.present(node).is_some() && !failing.contains(&node))
 }
 
-/// How many placement groups have too few replicas. Replicas on nodes that are gone or lack data don't count.
+/// How many placement groups have too few replicas. Replicas on failed disks, and on nodes that are gone or lack data, don't count.
 pub fn under_replicated_groups(view: &ClusterView, nodes: &[(NodeId, NodeLiveness)]) -> usize {
     let lacking: BTreeSet<NodeId> =
-        nodes.iter().filter(|(_, it)| it.lacks_data()).map(|(node, _)| *node).collect();
+        nodes.iter().filter(|(_, it)| it.disk_failed || it.lacks_data()).map(|(node, _)| *node).collect();
     view.under_replicated(|node| lacking.contains(&node))
 }
 
@@ -258,6 +258,8 @@ mod tests {
         assert_eq!(under_replicated_groups(&view, &one_lacks), 2);
         assert_eq!(unwritable_groups(&view, &one_lacks), 0, "it takes data all the same");
         assert_eq!(under_replicated_groups(&view, &[says(2, Wholeness::Whole)]), 0);
+        let failed = NodeLiveness { disk_failed: true, ..NodeLiveness::default() };
+        assert_eq!(under_replicated_groups(&view, &[(NodeId(3), failed)]), 3);
     }
 
     #[test]
