@@ -130,6 +130,15 @@ async fn three_servers_spread_their_votes_and_any_of_them_replaces_drains_and_re
 }
 
 #[test]
+fn without_a_quorum_no_failed_disk_is_said_to_be_free_of_shards() {
+    let cluster = Cluster::machine(4);
+    for disk in 2..=4 {
+        cluster.node(0).unmount(disk);
+    }
+    await_output(&cluster, 0, &["disk", "list"], |list| list.contains("SHARDS") && list.contains("unknown"));
+}
+
+#[test]
 fn a_failed_disk_holds_an_upgrade_back_only_until_it_is_given_up() {
     let cluster = Cluster::machine(4);
     let address = cluster.node(0).disk_address(4);

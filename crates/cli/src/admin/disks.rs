@@ -1,5 +1,6 @@
 //! `esker admin disk`: the disks of servers that were started with `--disk`. Each of them is a node.
 
+use super::table::{NO_TOPOLOGY, may_have_shards, shards};
 use super::{Session, drain, read};
 use crate::Error;
 use crate::format::{align_right, bytes, table};
@@ -36,13 +37,20 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
     let status = session.status().await?;
     match command {
         DiskCommand::List => {
-            let text = if status.disks.is_empty() { NO_DISKS.to_owned() } else { list(&status) };
+            let none = if status.nodes.is_empty() { NO_TOPOLOGY } else { NO_DISKS };
+            let text = if status.disks.is_empty() { none.to_owned() } else { list(&status) };
             Ok(Report::indented(text + "\n", &json!({ "disks": status.disks })))
         }
         DiskCommand::Replace { disk, accept_data_loss } => {
             let loss = if accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
-            replace(session, find(&status.disks, &disk)?, loss).await
+            // The server's own disks can be replaced without a topology.
+            let found = find(&status.disks, &disk).map_err(|error| match status.nodes.is_empty() {
+                true => Error::Failed(format!("{disk:?} is not a --disk of this server, and {NO_TOPOLOGY}")),
+                false => error,
+            });
+            replace(session, found?, loss).await
         }
+        DiskCommand::Drain { .. } if status.nodes.is_empty() => Err(Error::Failed(NO_TOPOLOGY.to_owned())),
         DiskCommand::Drain { disk } => {
             let ServerDisk { address, node, .. } = find(&status.disks, &disk)?;
             let unused = || {
@@ -98,7 +106,7 @@ fn find<'a>(disks: &'a [ServerDisk], name: &str) -> Result<&'a ServerDisk, Error
 /// The table of disks.
 pub(super) fn list(status: &Status) -> String {
     let mut header = vec!["DISK", "STATE", "NODE", "VOTES", "GROUPS"];
-    let has_shards = status.nodes.iter().any(|node| node.shards > 0);
+    let has_shards = may_have_shards(status);
     header.extend(has_shards.then_some("SHARDS").into_iter().chain(["DATA", "FREE", "REASON"]));
     let mut table = table(&header);
     for disk in &status.disks {
@@ -114,7 +122,7 @@ pub(super) fn list(status: &Status) -> String {
             votes(status, disk).to_owned(),
             or_dash(node.map(|node| node.placement_groups.to_string())),
         ];
-        row.extend(has_shards.then(|| or_dash(node.map(|node| node.shards.to_string()))));
+        row.extend(has_shards.then(|| or_dash(node.map(|node| shards(status, node)))));
         row.extend([
             or_dash(usage.map(|usage| bytes(usage.live_bytes))),
             or_dash(usage.map(|usage| bytes(usage.free_bytes))),

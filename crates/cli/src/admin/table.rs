@@ -145,16 +145,33 @@ pub(super) fn upgrade(upgrade: &Upgrade) -> String {
     format!("the data has format level {level}; {next}\n\n{rows}\n")
 }
 
+/// Said of a status without nodes, so that it does not read as an empty cluster.
+pub(super) const NO_TOPOLOGY: &str =
+    "the cluster's nodes and disks are not known yet: this node has not reached a majority since its start";
+
+/// Whether tables need a column for shards.
+pub(super) fn may_have_shards(status: &Status) -> bool {
+    status.shards_unknown || status.nodes.iter().any(|node| node.shards > 0)
+}
+
+/// A node's cell in that column.
+pub(super) fn shards(status: &Status, node: &Node) -> String {
+    if status.shards_unknown { "unknown".to_owned() } else { node.shards.to_string() }
+}
+
 /// The nodes alone.
 pub(super) fn nodes(status: &Status) -> String {
+    if status.nodes.is_empty() {
+        return format!("{NO_TOPOLOGY}\n");
+    }
     let mut header =
         vec!["NODE", "ADDRESS", "STATE", "ROLES", "ZONE", "HOST", "WEIGHT", "SEEN", "GROUPS", "DATA", "FREE"];
-    let has_shards = status.nodes.iter().any(|node| node.shards > 0);
+    let has_shards = may_have_shards(status);
     header.extend(has_shards.then_some("SHARDS"));
     let mut table = table(&header);
     for node in &status.nodes {
         let mut row = node_row(node);
-        row.extend(has_shards.then(|| node.shards.to_string()));
+        row.extend(has_shards.then(|| shards(status, node)));
         table.add_row(row);
     }
     align_right(&mut table, &Vec::from_iter(6..header.len()));
@@ -279,6 +296,9 @@ fn scrubbing(nodes: &[Node]) -> String {
 }
 
 fn data(status: &Status) -> String {
+    if status.nodes.is_empty() {
+        return "data: unknown".to_owned();
+    }
     let data = &status.data;
     // Earlier releases count the replicas of silent nodes as present.
     let counted_before = Some(data.under_replicated).filter(|_| !status.nodes.iter().any(Node::is_silent));
@@ -306,6 +326,12 @@ mod tests {
         let nodes = vec![Node { silent_seconds: Some(20.0), ..Node::default() }];
         let text = status(&Status { nodes, ..Status::default() });
         assert!(text.starts_with("copies    unknown") && text.contains("? without all replicas"), "{text}");
+    }
+
+    #[test]
+    fn a_status_without_a_topology_does_not_look_like_an_empty_cluster() {
+        let unknown = Status::default();
+        assert_eq!((nodes(&unknown).trim(), &*data(&unknown)), (NO_TOPOLOGY, "data: unknown"));
     }
 
     #[test]

@@ -47,6 +47,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let figure = |of: &dyn Fn(&Redundancy) -> String| {
         status.redundancy.as_ref().map_or_else(|| "Unknown".to_owned(), of)
     };
+    let of_topology = |text: String| if status.nodes.is_empty() { "Unknown".to_owned() } else { text };
     let content = html! {
         (view::heading(
             "Cluster",
@@ -72,10 +73,10 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             }
         }
         (view::figures(&[
-            ("Nodes", status.nodes.len().to_string()),
-            ("Nodes not answering", status.nodes.iter().filter(|node| node.is_silent()).count().to_string()),
+            ("Nodes", of_topology(status.nodes.len().to_string())),
+            ("Nodes not answering", of_topology(status.nodes.iter().filter(|node| node.is_silent()).count().to_string())),
             ("Placement groups lacking replicas", figure(&|found| format!("{} of {placement_groups}", found.incomplete_groups))),
-            ("Placement groups to move", count(moving + to_move)),
+            ("Placement groups to move", of_topology(count(moving + to_move))),
         ]))
         @if let Some(erasure) = &status.erasure { (card("Erasure coding", "", &coding(erasure, status.redundancy.as_ref()))) }
         (card("Nodes", "", &nodes(cx, &status.nodes)))
@@ -170,10 +171,7 @@ fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
 
 fn disks(status: &Status) -> Markup {
     // What the node of such a disk last reported is out of date.
-    let stopped = || {
-        let disks = status.disks.iter();
-        disks.filter(|disk| !matches!(disk.state, ServerDiskState::Running | ServerDiskState::Unknown))
-    };
+    let stopped = || status.disks.iter().filter(|disk| disk.state != ServerDiskState::Running);
     let nodes = status.nodes.iter().filter(|node| {
         let was_replaced =
             node.state == "lost" && status.disks.iter().any(|disk| disk.address == node.address);
@@ -223,6 +221,7 @@ fn stopped_badge(state: ServerDiskState) -> Markup {
         ServerDiskState::Failed => badge(Tone::Bad, "Failed"),
         ServerDiskState::Empty => badge(Tone::Bad, "Empty"),
         ServerDiskState::Removed => badge(Tone::Plain, "Removed"),
+        ServerDiskState::Unknown => badge(Tone::Plain, "Unknown"),
         _ => badge(Tone::Warning, "Starting"),
     }
 }

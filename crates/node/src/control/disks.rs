@@ -144,6 +144,7 @@ fn fate_of_data(status: &Status, disk: &ServerDisk) -> String {
     });
     let (usable, needed) = (usable.count() as u64, u64::from(settings.replicas));
     match groups {
+        0 if status.shards_unknown => "The missing disk may have shards that are still needed".to_owned(),
         0 if shards > 0 => format!(
             "{} to be rebuilt, on other disks or on its replacement",
             counted(shards, "shard has yet", "shards have yet")
@@ -320,6 +321,13 @@ mod tests {
         );
         assert!(problem(4, 96).contains("96 placement groups have yet to be rebuilt"));
         assert!(problem(4, 0).contains("keeps no data on it"));
+    }
+
+    #[test]
+    fn a_disk_is_not_called_empty_while_its_shards_are_unknown() {
+        let settings = Some(Settings { replicas: 3, voters: 3 });
+        let status = Status { settings, shards_unknown: true, ..Status::default() };
+        assert!(fate_of_data(&status, &disk("/0", Failed)).contains("may have shards"));
     }
 
     #[test]

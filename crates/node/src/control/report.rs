@@ -192,8 +192,9 @@ impl Report {
         status.warnings.extend(busy_groups(&status));
         status.warnings.extend(disks::warnings(&status));
         status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
-        status.problems = problems(&status, &self.sources.address_book.all());
         let unknown = view.as_deref().and_then(|view| unknown_stripes(view, &status));
+        status.shards_unknown = unknown.is_some();
+        status.problems = problems(&status, &self.sources.address_book.all());
         status.problems.extend(unknown.into_iter().chain(findings.unknown_loss));
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();

@@ -53,6 +53,9 @@ pub struct Status {
     /// Stripes that can't be read while one server restarts, however long one waits: there are too few machines.
     #[serde(default)]
     pub stripes_on_one_server: u64,
+    /// Whether nodes may have shards although their `shards` are 0, because the index did not answer.
+    #[serde(default)]
+    pub shards_unknown: bool,
     pub settings: Option<Settings>,
     pub nodes: Vec<Node>,
     /// The disks of the servers that were started with `--disk`. Each is a node, too.
@@ -123,7 +126,8 @@ pub struct Node {
     pub reachable: Option<bool>,
     /// The placement groups that it has, or is to have.
     pub placement_groups: u64,
-    /// The shards of erasure-coded blobs that it has. A drain is complete when this and `placement_groups` are 0.
+    /// The shards of erasure-coded blobs that it has. A drain is complete when this and `placement_groups` are 0,
+    /// unless [`Status::shards_unknown`] is set.
     #[serde(default)]
     pub shards: u64,
     /// What it has room for, as of its last answer; none for nodes without the storage role, and until they answer.
