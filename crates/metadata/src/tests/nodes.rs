@@ -274,8 +274,12 @@ impl Cluster {
                 let leader = status.leader.map(position);
                 leader.is_some_and(|leader| nodes.contains(&leader))
             });
-            let status = tokio::time::timeout(PATIENCE, led).await.expect("a leader is elected").unwrap();
-            led_by = status.leader;
+            let Ok(status) = tokio::time::timeout(PATIENCE, led).await else {
+                let all: Vec<_> =
+                    self.running().into_iter().map(|at| (at, self.client(at).0.status(GROUP))).collect();
+                panic!("none of {nodes:?} is elected: {all:?}");
+            };
+            led_by = status.unwrap().leader;
         }
         position(led_by.unwrap())
     }

@@ -214,20 +214,21 @@ async fn the_uncommitted_entries_of_a_demoted_node_block_no_election() {
     cluster.client(away).wait_applied(cluster.client(leader).applied()).await;
     cluster.kill(away).await;
     let promoted = cluster.add(Formation::Wait).await;
-    {
+    // The leader's metrics may show this entry only later.
+    let change = {
         let group = cluster.client(leader).0.group(GROUP).unwrap();
         let peer = Peer { address: cluster.addresses[promoted].to_string() };
         group.raft().add_learner(node_id(promoted).0, peer, true).await.unwrap();
         let voters = BTreeSet::from([leader, away, promoted].map(|at| node_id(at).0));
-        group.raft().change_membership(voters, true).await.unwrap();
-    }
+        group.raft().change_membership(voters, true).await.unwrap().log_id.index
+    };
     // Until it knows that the change is committed, it may still stand itself.
-    cluster.client(demoted).wait_applied(cluster.client(leader).applied()).await;
+    cluster.client(demoted).wait_applied(change).await;
 
     cluster.cuts.cut(node_id(leader), node_id(promoted));
     let log_end =
         |at: usize| cluster.client(at).0.group(GROUP).unwrap().observe().look(|it| it.last_log_index);
-    let (client, before) = (cluster.client(leader), log_end(leader));
+    let (client, before) = (cluster.client(leader), log_end(leader).max(Some(change)));
     let proposing = tokio::spawn(async move { client.propose(put(bucket, "uncommitted")).await.is_ok() });
     until("only the demoted node gets the entry", async || log_end(demoted) > before).await;
     proposing.abort();
