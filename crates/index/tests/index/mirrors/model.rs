@@ -134,6 +134,8 @@ fn a_mirror_is_its_source_at_every_sequence_whenever_its_copy_began() {
         for _ in 0..below(&mut history.runner, 250) {
             history.change_source(&mut source);
         }
+        // Until a bucket has a feed, changes of its configuration and tags take no sequence of their own.
+        history.states.insert(bucket_record(&source.rows, BUCKET).sequence, state(&source));
         let mut pair = Pair::new(source, if number.is_multiple_of(2) { 0 } else { 3_600 });
         for step in 0..250 {
             history.step(&mut pair);
