@@ -150,9 +150,10 @@ fn moved(now: &Situation) -> BTreeMap<NodeId, String> {
     listed.collect()
 }
 
-/// A leader that is to leave lets another voter lead.
+/// A leader that is to leave lets another voter lead. So does one without a vote, which was elected before it knew that its
+/// demotion was committed.
 fn hand_over(now: &Situation) -> Option<NodeId> {
-    if now.role(now.own) == ReplicaRole::Stays {
+    if now.role(now.own) == ReplicaRole::Stays && now.voters.contains(&now.own) {
         return None;
     }
     let able = |node: &&NodeId| now.is_ready(**node) && now.role(**node) == ReplicaRole::Stays;

@@ -110,6 +110,13 @@ fn a_leader_that_leaves_lets_another_one_lead_first() {
 }
 
 #[test]
+fn a_leader_without_a_vote_lets_a_voter_lead() {
+    let nodes = [(1, Stays), (2, Stays), (3, Stays), (4, Stays)];
+    let mut now = situation(&[1, 2, 3, 4], &[2, 3, 4], &nodes);
+    assert_eq!(settle(&mut now), [Step::HandOver(NodeId(2))]);
+}
+
+#[test]
 fn a_lost_voter_is_replaced_and_forgotten_but_counts_while_nobody_can_replace_it() {
     let mut now = situation(&[1, 2, 3], &[1, 2, 3], &[(1, Stays), (2, Stays), (3, Lost)]);
     now.caught_up = ids(&[1, 2]);
