@@ -37,8 +37,12 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
     let status = session.status().await?;
     match command {
         DiskCommand::List => {
-            let none = if status.nodes.is_empty() { NO_TOPOLOGY } else { NO_DISKS };
-            let text = if status.disks.is_empty() { none.to_owned() } else { list(&status) };
+            let text = match (&status.disks[..], &status.nodes[..]) {
+                ([], []) => NO_TOPOLOGY.to_owned(),
+                ([], _) => NO_DISKS.to_owned(),
+                (_, []) => format!("{}\n{NO_TOPOLOGY}", list(&status)),
+                _ => list(&status),
+            };
             Ok(Report::indented(text + "\n", &json!({ "disks": status.disks })))
         }
         DiskCommand::Replace { disk, accept_data_loss } => {
