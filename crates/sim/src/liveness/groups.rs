@@ -1,6 +1,6 @@
 //! When nothing fails any more, every further group is open and has its voters, and every bucket is in a group that may have it.
 
-use super::text;
+use super::{End, text};
 use crate::scenarios::groups::{BUCKET, shared};
 use crate::world::gateway::Reach;
 use crate::world::plan::Scale;
@@ -32,10 +32,11 @@ pub(super) async fn unsettled(reach: &Reach, scale: &Scale) -> Result<Option<Str
 }
 
 /// New buckets avoid group 0, and a reserved group has only the bucket that was assigned to it (scale 1, 25).
-pub(super) async fn check_buckets(reach: &Reach, scale: &Scale) -> Result<(), String> {
+pub(super) async fn check_buckets(reach: &Reach, end: &End<'_>) -> Result<(), String> {
+    let scale = end.scale;
     let Some(grouping) = scale.features.grouping else { return Ok(()) };
     let groups = reach.session.objects.metadata.groups().await.map_err(text)?;
-    for name in scale.features.buckets() {
+    for name in end.buckets() {
         let group = reach.session.in_bucket(name).group().await.map_err(text)?;
         let is_right = match groups.get(group) {
             Some(entry) => entry.is_open() && entry.is_reserved == (name == BUCKET && grouping.reserves),

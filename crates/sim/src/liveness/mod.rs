@@ -57,7 +57,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     eventually(REST_LIMIT, PAUSE, async || work_left(reach).await).await?;
     let groups_settle = || eventually(REST_LIMIT, PAUSE, async || groups::unsettled(reach, end.scale).await);
     groups_settle().await?;
-    groups::check_buckets(reach, end.scale).await?;
+    groups::check_buckets(reach, end).await?;
     if end.scale.features.lifecycle {
         versions_expire(&reach.session, end.time).await?;
     }
@@ -130,6 +130,11 @@ pub struct End<'a> {
 }
 
 impl End<'_> {
+    /// The buckets that must exist.
+    fn buckets(&self) -> impl Iterator<Item = &'static str> {
+        self.scale.features.buckets().filter(|name| !mirror::was_never_added(self.watch, name))
+    }
+
     fn nanos(&self) -> u64 {
         u64::try_from(self.time.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
@@ -248,8 +253,7 @@ async fn nothing_is_missing(reach: &Reach, end: &End<'_>) -> Result<BTreeMap<Blo
             session.get(&key, None, Portion::Any).await.map_err(|error| format!("{key}: {error:?}"))?;
         end.oracle.end(ticket, Told::Read(found), end.nanos());
     }
-    let buckets = end.scale.features.buckets().filter(|name| !mirror::was_never_added(end.watch, name));
-    all_are_readable(reach, buckets).await
+    all_are_readable(reach, end.buckets()).await
 }
 
 /// Reads every version of these buckets, and looks for all its replicas or shards. Returns the blobs.
