@@ -286,6 +286,17 @@ proptest! {
     }
 
     #[test]
+    fn a_leader_without_a_vote_gives_way_or_gets_one(mut now in any_situation()) {
+        let voter = NodeId(10);
+        now.voters.remove(&now.own);
+        now.voters.insert(voter);
+        now.members.insert(voter, String::new());
+        now.caught_up.insert(voter);
+        settle(&mut now);
+        prop_assert!(now.voters.contains(&now.own), "{:?}", now);
+    }
+
+    #[test]
     fn departed_learners_leave_even_without_a_majority(mut now in any_situation()) {
         settle(&mut now);
         let mut learners = now.members.keys().filter(|node| !now.voters.contains(node));
