@@ -48,13 +48,13 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
         DiskCommand::Replace { disk, accept_data_loss } => {
             let loss = if accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
             // The server's own disks can be replaced without a topology.
-            let found = find(&status.disks, &disk).map_err(|error| match status.nodes.is_empty() {
+            let found = find(&status.disks, &disk).map_err(|error| match status.lacks_topology() {
                 true => Error::Failed(format!("{disk:?} is not a --disk of this server, and {NO_TOPOLOGY}")),
                 false => error,
             });
             replace(session, found?, loss).await
         }
-        DiskCommand::Drain { .. } if status.nodes.is_empty() => Err(Error::Failed(NO_TOPOLOGY.to_owned())),
+        DiskCommand::Drain { .. } if status.lacks_topology() => Err(Error::Failed(NO_TOPOLOGY.to_owned())),
         DiskCommand::Drain { disk } => {
             let ServerDisk { address, node, .. } = find(&status.disks, &disk)?;
             let unused = || {
@@ -144,7 +144,7 @@ fn votes(status: &Status, disk: &ServerDisk) -> &'static str {
     match &disk.node {
         _ if voters.is_empty() => "?",
         Some(node) if voters.contains(&node) => "yes",
-        None if status.nodes.is_empty() => "?",
+        None if status.lacks_topology() => "?",
         _ => "no",
     }
 }

@@ -45,7 +45,7 @@ pub(super) fn find(status: &Status, name: &str) -> Result<NodeId, Error> {
         }
     };
     match found[..] {
-        [] if status.nodes.is_empty() => Err(Error::Failed(super::table::NO_TOPOLOGY.to_owned())),
+        [] if status.lacks_topology() => Err(Error::Failed(super::table::NO_TOPOLOGY.to_owned())),
         [] => Err(Error::NoSuchNode(name.to_owned())),
         [one] => parse_id(one),
         _ => Err(Error::Failed(format!("{name:?} may be any of {}: name more of it", found.join(", ")))),

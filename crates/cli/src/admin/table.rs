@@ -161,7 +161,7 @@ pub(super) fn shards(status: &Status, node: &Node) -> String {
 
 /// The nodes alone.
 pub(super) fn nodes(status: &Status) -> String {
-    if status.nodes.is_empty() {
+    if status.lacks_topology() {
         return format!("{NO_TOPOLOGY}\n");
     }
     let mut header =
@@ -296,7 +296,7 @@ fn scrubbing(nodes: &[Node]) -> String {
 }
 
 fn data(status: &Status) -> String {
-    if status.nodes.is_empty() {
+    if status.lacks_topology() {
         return "data: unknown".to_owned();
     }
     let data = &status.data;

@@ -177,7 +177,7 @@ async fn absent(session: &Session, status: &Status) -> Result<Vec<String>, Error
         };
         match told.and_then(|json| serde_json::from_str::<Status>(&json).map_err(|error| error.to_string())) {
             // A node that starts says that it is no member yet.
-            Ok(told) if !told.nodes.is_empty() => None,
+            Ok(told) if !told.lacks_topology() => None,
             Ok(_) => Some(format!("node {} ({}) is starting", node.id, node.address)),
             Err(why) => Some(format!("node {} ({}) does not answer here: {why}", node.id, node.address)),
         }

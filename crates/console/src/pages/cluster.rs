@@ -47,7 +47,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let figure = |of: &dyn Fn(&Redundancy) -> String| {
         status.redundancy.as_ref().map_or_else(|| "Unknown".to_owned(), of)
     };
-    let of_topology = |text: String| if status.nodes.is_empty() { "Unknown".to_owned() } else { text };
+    let of_topology = |text: String| if status.lacks_topology() { "Unknown".to_owned() } else { text };
     let content = html! {
         (view::heading(
             "Cluster",

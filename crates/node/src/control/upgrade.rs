@@ -41,7 +41,7 @@ pub(super) async fn find_serving(upgrade: &mut Upgrade, own: NodeId, peers: &dyn
 async fn serves(peers: &dyn Peers, address: &str) -> bool {
     let Ok(control) = peers.control(address) else { return false };
     let status = control.status().await.ok().and_then(|json| serde_json::from_str::<Status>(&json).ok());
-    status.is_some_and(|status| !status.nodes.is_empty())
+    status.is_some_and(|status| !status.lacks_topology())
 }
 
 /// A node that takes part, and what it says of itself; an error says why it does not.

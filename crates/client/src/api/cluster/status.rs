@@ -192,6 +192,11 @@ impl ServerDiskState {
 }
 
 impl Status {
+    /// Whether the node that answers knows no members yet, so that a node or disk that is not listed may still exist.
+    pub fn lacks_topology(&self) -> bool {
+        self.nodes.is_empty()
+    }
+
     /// The node of a disk.
     pub fn node_of(&self, disk: &ServerDisk) -> Option<&Node> {
         self.nodes.iter().find(|node| disk.node.as_ref() == Some(&node.id))
