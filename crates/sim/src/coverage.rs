@@ -2,6 +2,7 @@
 
 use crate::oracle::Oracle;
 use std::fmt;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tracing::{Event, Metadata, Subscriber, span};
 
@@ -183,6 +184,17 @@ impl Coverage {
             .filter(|(event, total)| *total == 0 && is_required(event))
             .map(|(event, _)| event)
             .collect()
+    }
+
+    /// The seeds of a sweep. One that needs all events continues after its ranges while any is missing, for up to twice as many
+    /// seeds: the rarest event occurs in one seed of a hundred, so 250 seeds miss it by chance in one sweep of twelve.
+    pub fn seeds(&self, ranges: &[Range<u64>], events: Option<Events>) -> impl Iterator<Item = u64> {
+        let named = ranges.iter().cloned().flatten();
+        let count: u64 = ranges.iter().map(|range| range.end.saturating_sub(range.start)).sum();
+        let end = ranges.iter().map(|range| range.end).max().unwrap_or(0);
+        let further = end..end.saturating_add(count.saturating_mul(2));
+        let is_needed = move |_: &u64| events == Some(Events::All) && !self.missing(Events::All).is_empty();
+        named.chain(further.take_while(is_needed))
     }
 
     fn totals(&self) -> impl Iterator<Item = (&'static str, u64)> {

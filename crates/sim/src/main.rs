@@ -37,7 +37,7 @@ struct Cli {
     /// Stop after so many seconds, however many seeds are left.
     #[arg(long, value_name = "SECONDS")]
     within: Option<u64>,
-    /// Fail unless the seeds together reach these events.
+    /// Fail unless the seeds together reach these events. With `all`, further seeds run while one is missing.
     #[arg(long, value_enum, conflicts_with = "seed")]
     coverage: Option<Events>,
     /// Run each seed twice, and fail if the runs differ.
@@ -175,9 +175,9 @@ fn show(report: &Report, took: Duration, cli: &Cli) -> ExitCode {
 fn many(ranges: &[Range<u64>], cli: &Cli) -> ExitCode {
     let began = Instant::now();
     let limit = cli.within.map(Duration::from_secs);
-    let (seeds, ran) = (Mutex::new(ranges.iter().cloned().flatten()), AtomicU64::new(0));
-    let failed = Mutex::new(Vec::new());
     let coverage = Coverage::default();
+    let (seeds, ran) = (Mutex::new(coverage.seeds(ranges, cli.coverage)), AtomicU64::new(0));
+    let failed = Mutex::new(Vec::new());
     let worker = || {
         while limit.is_none_or(|limit| began.elapsed() < limit) {
             let Some(seed) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next() else { return };

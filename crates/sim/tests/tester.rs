@@ -1,5 +1,6 @@
 //! The test of the tester: a seed gives the same run each time, and mistakes in the product are found.
 
+use esker_sim::coverage::{Coverage, Events};
 use std::process::Command;
 
 fn simulate(args: &[&str]) -> (bool, String) {
@@ -183,6 +184,23 @@ fn views_that_pass_a_deny_are_found() {
 fn a_sweep_that_misses_a_feature_fails() {
     let (good, text) = simulate(&["--seeds", "0..1", "--coverage", "common"]);
     assert!(!good && text.contains("failed: []") && text.contains("no seed reached"), "{text}");
+}
+
+#[test]
+fn a_sweep_for_all_events_adds_a_limited_number_of_seeds_while_one_is_missing() {
+    let (coverage, ranges) = (Coverage::default(), [7..8, 2..3]);
+    let seeds = |events| coverage.seeds(&ranges, events).collect::<Vec<_>>();
+    assert_eq!(seeds(None), [7, 2]);
+    assert_eq!(seeds(Some(Events::Common)), [7, 2]);
+    assert_eq!(seeds(Some(Events::All)), [7, 2, 8, 9, 10, 11]);
+
+    let mut running = coverage.seeds(&ranges, Some(Events::All));
+    assert_eq!(running.nth(2), Some(8));
+    for event in coverage.missing(Events::All) {
+        coverage.add(&format!("{event:?}: 1"));
+    }
+    assert_eq!(running.next(), None);
+    assert_eq!(seeds(Some(Events::All)), [7, 2]);
 }
 
 // scale 18
