@@ -6,15 +6,16 @@ use crate::delivery;
 use crate::feed::{self, Feed};
 use crate::keys::{self, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, DeliveryRecord, GroupRecord, HistoryRecord, QueueAttributes, ReaderRecord,
-    ReaderState, Record, RestoredRecord, Role, SettingKind, TargetKind, TargetRecord,
+    BatchFailure, BatchId, BatchJob, BatchStatus, BucketPhase, BucketRecord, DeliveryRecord, GroupRecord,
+    HistoryRecord, QueueAttributes, ReaderRecord, ReaderState, Record, RestoredRecord, Role, SettingKind,
+    TargetKind, TargetRecord,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{history, load, records_under};
-use esker_types::{BucketId, BucketName, Sequence};
+use esker_types::{BucketId, BucketName, Sequence, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The buckets and queues in which something waits for the operator.
+/// The buckets, queues and batch jobs in which something waits for the operator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Suspended {
     /// Their lifecycle rules are paused.
@@ -25,6 +26,10 @@ pub struct Suspended {
     pub deliveries: BTreeSet<BucketName>,
     /// Their messages no longer expire. Each id comes with its earlier retention, in seconds.
     pub queues: BTreeMap<String, u32>,
+    /// They await confirmation.
+    pub batch_jobs: BTreeSet<BatchId>,
+    /// They have failed, because their manifest was not yet checked.
+    pub failed_batch_jobs: BTreeSet<BatchId>,
 }
 
 /// Changes the restored rows of a group that has the newest format level, and adds its buckets to `suspended`. Deterministic,
@@ -67,6 +72,49 @@ pub fn suspend(rows: &mut dyn Rows, suspended: &mut Suspended) -> Result<(), Row
             rows.put(keys::target(&id), target.encode(group.level));
             suspended.queues.insert(id, earlier);
         }
+    }
+    stop_batch_jobs(rows, &group, suspended)
+}
+
+/// A batch job may be the accident that the restore is to undo, so none runs another task without confirmation.
+fn stop_batch_jobs(
+    rows: &mut dyn Rows,
+    group: &GroupRecord,
+    suspended: &mut Suspended,
+) -> Result<(), RowsError> {
+    use BatchStatus as Status;
+    let jobs: Vec<((), BatchJob)> = records_under(rows, RowKind::BatchJob.tag(), |_| Some(()))?;
+    for ((), mut job) in jobs {
+        let queue_row = keys::batch_queue(&job);
+        match job.status {
+            Status::Suspended | Status::Ready | Status::Active => {
+                job.status = Status::Suspended;
+                suspended.batch_jobs.insert(job.id);
+            }
+            // Confirming such a job would skip the check of its manifest, which also counts its tasks.
+            Status::New | Status::Preparing => {
+                let message =
+                    "The store was restored from a backup in which the job had not started. Create it again.";
+                job.failures.push(BatchFailure {
+                    status: 400,
+                    code: "StoreRestored".to_owned(),
+                    message: message.to_owned(),
+                });
+                job.status = Status::Failed;
+                suspended.failed_batch_jobs.insert(job.id);
+            }
+            // At most their report is left to write.
+            Status::Completing
+            | Status::Cancelling
+            | Status::Failing
+            | Status::Complete
+            | Status::Cancelled
+            | Status::Failed => continue,
+        }
+        (job.since, job.leased_until) = (group.time, Timestamp(0));
+        rows.delete(queue_row);
+        rows.put(keys::batch_queue(&job), job.id.encode(group.level));
+        rows.put(keys::batch_job(job.id), job.encode(group.level));
     }
     Ok(())
 }

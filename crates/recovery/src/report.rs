@@ -5,8 +5,9 @@ use esker_backup::{Catalog, Copied, Error, Origin, Repository};
 use esker_cli::format::bytes;
 use esker_index::backup::{Loss, LostItem};
 use esker_index::keys::split_group_entry;
-use esker_index::records::{GroupEntry, Record as _};
+use esker_index::records::{BatchId, GroupEntry, Record as _};
 use esker_index::restore::Suspended;
+use esker_s3::batch::JobId;
 use esker_s3::times::format_iso8601;
 use esker_types::{BucketName, DataId};
 use hyper::body::Bytes;
@@ -47,7 +48,7 @@ pub(super) struct Report {
     paused: Option<Paused>,
 }
 
-/// The buckets in which a restore has left something to the operator.
+/// What a restore has left to the operator.
 #[derive(Serialize)]
 struct Paused {
     lifecycle: Vec<String>,
@@ -55,6 +56,23 @@ struct Paused {
     deliveries: Vec<String>,
     /// The queues whose messages no longer expire, with their earlier retention in seconds.
     queues: BTreeMap<String, u32>,
+    /// They await confirmation.
+    batch_jobs: Vec<StoppedJob>,
+    /// They had not started, and must be created again.
+    failed_batch_jobs: Vec<StoppedJob>,
+}
+
+/// A batch job, which only its own account can see.
+#[derive(Serialize)]
+struct StoppedJob {
+    id: String,
+    account: String,
+}
+
+impl From<&BatchId> for StoppedJob {
+    fn from(job: &BatchId) -> StoppedJob {
+        StoppedJob { id: format!("batch:{}", JobId(job.number)), account: format!("{:012}", job.account) }
+    }
 }
 
 impl fmt::Display for Paused {
@@ -74,6 +92,13 @@ impl fmt::Display for Paused {
         ] {
             if !buckets.is_empty() {
                 writeln!(f, "  {state} in {}. {remedy}.", buckets.join(", "))?;
+            }
+        }
+        let paused = "is paused. Run `esker job resume ID` or `esker job cancel ID`; otherwise it fails 30 days after the backup";
+        let failed = "had not started, and is marked as failed. Create it again if you need it";
+        for (jobs, state) in [(&self.batch_jobs, paused), (&self.failed_batch_jobs, failed)] {
+            for StoppedJob { id, account } in jobs {
+                writeln!(f, "  The job {id} of account {account} {state}.")?;
             }
         }
         for (queue, seconds) in &self.queues {
@@ -166,7 +191,14 @@ impl Report {
         let [lifecycle, readers, deliveries] =
             [&suspended.lifecycle, &suspended.readers, &suspended.deliveries].map(names);
         Report {
-            paused: Some(Paused { lifecycle, readers, deliveries, queues: suspended.queues.clone() }),
+            paused: Some(Paused {
+                lifecycle,
+                readers,
+                deliveries,
+                queues: suspended.queues.clone(),
+                batch_jobs: suspended.batch_jobs.iter().map(StoppedJob::from).collect(),
+                failed_batch_jobs: suspended.failed_batch_jobs.iter().map(StoppedJob::from).collect(),
+            }),
             ..self
         }
     }

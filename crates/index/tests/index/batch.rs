@@ -10,6 +10,7 @@ use esker_index::command::{
 use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
 use esker_index::query::{GetBatchJob, GetBucket, ListBatchFailures, ListBatchJobs, ListDueBatchJobs, Query};
 use esker_index::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
+use esker_index::restore::{Suspended, suspend};
 use esker_types::{FormatLevel, Timestamp, VersioningState};
 use expect_test::expect_file;
 use proptest::prelude::*;
@@ -127,6 +128,49 @@ fn no_task_takes_effect_before_confirmation_or_after_cancellation() {
     assert_eq!(group.run(task(0, "source")), Err(Refusal::WrongBatchStatus));
     change(&mut group, Finish(None)).expect("it was cancelling");
     assert_eq!(job(&group).status, BatchStatus::Cancelled);
+}
+
+fn restore(group: &mut Group) -> Suspended {
+    let mut stopped = Suspended::default();
+    suspend(&mut group.rows, &mut stopped).expect("the rows are readable");
+    stopped
+}
+
+fn preparing() -> Group {
+    let mut group = group_at(FormatLevel::Six, VersioningState::Enabled);
+    group.run(put("source", NewData::Inline("12345".into())).into()).expect("it is stored");
+    group.run(create().into()).expect("it is created");
+    change(&mut group, Lease(1)).expect("it is free");
+    group
+}
+
+#[test]
+fn a_restored_job_awaits_confirmation_and_keeps_its_progress() {
+    let mut group = preparing();
+    change(&mut group, Prepared { total: 2, needs_confirmation: false }).expect("it was preparing");
+    change(&mut group, Lease(1)).expect("it is renewed");
+    group.run(task(0, "source")).expect("it is active");
+    for _ in 0..2 {
+        assert_eq!(restore(&mut group).batch_jobs, BTreeSet::from([ID]));
+    }
+    assert_eq!((due(&group), change(&mut group, Expire)), (vec![], Err(Refusal::WrongBatchStatus)));
+    assert_eq!(group.run(task(1, "source")), Err(Refusal::WrongBatchStatus));
+    change(&mut group, Confirm(String::new())).expect("it was suspended");
+    assert_eq!(due(&group), [ID]);
+    change(&mut group, Lease(2)).expect("the restore ended the lease");
+    assert_eq!(group.run(task(0, "source")), Err(Refusal::BatchTaskSettled));
+    group.run(task(1, "source")).expect("it is active");
+    assert!(restore(&mut group).batch_jobs.is_empty());
+    assert_eq!(job(&group).status, BatchStatus::Completing);
+}
+
+#[test]
+fn a_restored_job_fails_if_its_manifest_was_not_checked() {
+    let mut group = preparing();
+    assert_eq!(restore(&mut group).failed_batch_jobs, BTreeSet::from([ID]));
+    let BatchJob { status, failures, .. } = job(&group);
+    assert_eq!((status, failures[0].code.as_str()), (BatchStatus::Failed, "StoreRestored"));
+    assert!(due(&group).is_empty());
 }
 
 #[test]
