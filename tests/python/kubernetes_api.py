@@ -1,8 +1,8 @@
 """Stands in for Kubernetes' API server: keeps objects by their paths, and allows a job what the rules of its Role allow.
 
 Arguments: the address to listen at, and a folder with server.pem and server.key. It prints its port, and then a line of JSON for
-each request that changed something. Its standard input takes lines of JSON: {"path": …, "object": …} stores an object, and
-{"rules": […]} changes the rules. It ends with its input.
+each request that changed something, was forbidden or found nothing. Its standard input takes lines of JSON:
+{"path": …, "object": …} stores an object, and {"rules": […]} changes the rules. It ends with its input.
 """
 
 import http.server
@@ -51,6 +51,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.headers["Authorization"] != TOKEN:
             return 401, {"message": "Unauthorized"}
         if not is_allowed(VERBS[self.command], path):
+            tell("forbidden", path, None)
             return 403, {"message": f"forbidden: {self.command} {path}"}
         if self.command == "POST":
             path += "/" + body["metadata"]["name"]
@@ -60,6 +61,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             tell("created", path, body)
             return 201, body
         if path not in objects:
+            tell("missing", path, None)
             return 404, {"message": f"{path} not found"}
         if self.command == "DELETE":
             tell("deleted", path, objects.pop(path))
@@ -91,7 +93,7 @@ def main():
                 rules[:] = order["rules"]
             else:
                 objects[order["path"]] = order["object"]
-        print("done", flush=True)
+            print("done", flush=True)
 
 
 main()

@@ -128,7 +128,7 @@ resources:
     cpu: 250m
     memory: 1Gi
 
-# Of the pods of hooks and of `helm test`. Under a quota on limits, add limits here, above and to `backup.resources`.
+# Of the pods of jobs and of `helm test`. Under a quota on limits, add limits here, above and to `backup.resources`.
 jobResources:
   requests:
     cpu: 50m

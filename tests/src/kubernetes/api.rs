@@ -61,6 +61,15 @@ impl Api {
         carried_out.unwrap_or_else(|why| panic!("{why}"));
     }
 
+    /// Awaits the first request that was `forbidden`, or whose object was `missing`.
+    #[track_caller]
+    pub(super) fn await_event(&self, what: &str) {
+        let seen = crate::wait::eventually(&format!("the API server reports: {what}"), PATIENCE, || {
+            if self.events(what).is_empty() { Err("not yet".to_owned()) } else { Ok(()) }
+        });
+        seen.unwrap_or_else(|why| panic!("{why}"));
+    }
+
     /// The objects that were `created` or `deleted`, with their paths.
     pub(super) fn events(&self, what: &str) -> Vec<(String, Value)> {
         let lines = self.output.lines();

@@ -79,9 +79,22 @@ impl Release {
             release.api.store(&format!("{SECRETS}/{NAME}"), &Value::Null);
         }
         release.run_hooks("pre-install").unwrap_or_else(|why| panic!("{why}"));
+        let job = release.start_record_job();
         release.apply();
-        release.run_hooks("post-install").unwrap_or_else(|why| panic!("{why}"));
+        finish_job("record-store", &job).unwrap_or_else(|why| panic!("{why}"));
+        release.load_created();
         release
+    }
+
+    /// Starts the job before its Role applies and before there is any pod. It has to outlast both.
+    fn start_record_job(&mut self) -> Container {
+        let pod = &self.manifests.record_job()["spec"]["template"]["spec"];
+        self.api.allow(&Value::Array(Vec::new()));
+        let job = self.start_job("record-store", pod);
+        self.api.await_event("forbidden");
+        self.api.allow(&self.manifests.get("Role", text(&pod["serviceAccountName"]))["rules"]);
+        self.api.await_event("missing");
+        job
     }
 
     /// Upgrades the release to other values, as `helm upgrade` does.
@@ -278,6 +291,12 @@ impl Release {
             self.api.allow(&role["rules"]);
             self.run_to_its_end(name, pod)?;
         }
+        self.load_created();
+        Ok(())
+    }
+
+    /// Makes the Secrets and ConfigMaps that jobs created available to pods.
+    fn load_created(&mut self) {
         for (path, object) in self.api.events("created") {
             let name = path.rsplit('/').next().unwrap_or_default().to_owned();
             let (kind, field) = match path.starts_with(SECRETS) {
@@ -286,17 +305,24 @@ impl Release {
             };
             kind.insert(name, serde_json::from_value(object[field].clone()).expect("texts by their keys"));
         }
-        Ok(())
+    }
+
+    fn start_job(&self, name: &str, spec: &Value) -> Container {
+        let pod = Pod { name: name.to_owned(), spec, ordinal: 0, aliases: Vec::new(), claims: Vec::new() };
+        self.machine.start(&pod)
     }
 
     fn run_to_its_end(&self, name: &str, spec: &Value) -> Result<String, String> {
-        let pod = Pod { name: name.to_owned(), spec, ordinal: 0, aliases: Vec::new(), claims: Vec::new() };
-        let container = self.machine.start(&pod);
-        let code = container.await_end(PATIENCE);
-        let logs = container.logs();
-        docker_ok(&["rm", &container.id]);
-        if code == 0 { Ok(logs) } else { Err(format!("{name} ended with {code}: {logs}")) }
+        finish_job(name, &self.start_job(name, spec))
     }
+}
+
+/// Awaits the end of a job's container, removes it, and returns its logs.
+fn finish_job(name: &str, container: &Container) -> Result<String, String> {
+    let code = container.await_end(PATIENCE);
+    let logs = container.logs();
+    docker_ok(&["rm", &container.id]);
+    if code == 0 { Ok(logs) } else { Err(format!("{name} ended with {code}: {logs}")) }
 }
 
 impl Serves for Release {

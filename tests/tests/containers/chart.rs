@@ -193,6 +193,22 @@ fn upgrades_remove_nodes_only_if_shrink_to_says_so_and_rollbacks_never() {
 }
 
 #[test]
+fn the_job_that_records_the_store_is_not_a_hook_and_is_replaced_when_its_pod_changes() {
+    let longest = "esker".repeat(8);
+    let charts = ["image.tag=wrong", "image.tag=right"].map(|tag| Chart::new(&longest).set(&[tag]));
+    let rendered = render_all(&charts);
+    let job = rendered[0].record_job();
+    assert_ne!(job["metadata"]["name"], rendered[1].record_job()["metadata"]["name"]);
+    assert!(job["metadata"]["name"].as_str().is_some_and(|name| name.len() <= 63), "{job:#}");
+    assert!(job["metadata"]["annotations"].is_null(), "{job:#}");
+    assert_eq!(job["spec"]["template"]["spec"]["restartPolicy"], "OnFailure");
+    for kind in ["ServiceAccount", "Role", "RoleBinding"] {
+        let found = rendered[0].get(kind, &format!("{longest}-record-store"));
+        assert!(found["metadata"]["annotations"].is_null(), "{found:#}");
+    }
+}
+
+#[test]
 fn values_that_can_not_work_are_refused_with_the_reason() {
     for (values, because) in [
         (&["nodes=2"][..], "one, or at least three"),

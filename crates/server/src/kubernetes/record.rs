@@ -6,22 +6,28 @@ use super::api::{Api, refused};
 use hyper::{Method, StatusCode};
 use serde_json::json;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-/// Well within the five minutes that Helm gives a hook.
-const PATIENCE: Duration = Duration::from_secs(180);
+/// After this many failures in a row, the command exits with the error. Kubernetes restarts it, and it reads a fresh token.
+const FAILURES_MAX: u32 = 60;
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Waits for the first ready pod. A slow start does not fail the installation, since every upgrade tries again.
+/// Waits for the first ready pod, however long that takes. Succeeds only once the store is recorded.
 pub(super) async fn await_store(api: &Api, set: &str) -> Result<String, KubernetesError> {
-    let deadline = Instant::now() + PATIENCE;
-    while !record_if_ready(api, set).await? {
-        if Instant::now() >= deadline {
-            return Ok(format!("no pod of {set} is ready yet: the next upgrade records its store\n"));
+    let mut failures = 0;
+    loop {
+        match record_if_ready(api, set).await {
+            Ok(true) => return Ok(format!("the ConfigMap {set}-store records the store\n")),
+            Ok(false) => failures = 0,
+            Err(error) => {
+                failures += 1;
+                if failures == FAILURES_MAX {
+                    return Err(error);
+                }
+            }
         }
         sleep(PAUSE).await;
     }
-    Ok(format!("the ConfigMap {set}-store records the store\n"))
 }
 
 /// Returns whether the store is recorded now. A ready pod proves that there is one.

@@ -122,8 +122,8 @@ capabilities:
   drop: [ALL]
 {{- end -}}
 
-{{/* A hook's rights, and what they are for: (list CONTEXT NAME HOOKS RULES). */}}
-{{- define "esker.hookAccount" -}}
+{{/* A job's account and rights: (list CONTEXT NAME HOOKS RULES). HOOKS is empty for an ordinary job. */}}
+{{- define "esker.jobAccount" -}}
 {{- $context := index . 0 }}
 {{- $name := printf "%s-%s" (include "esker.name" $context) (index . 1) }}
 {{- range $kind := list "ServiceAccount" "Role" "RoleBinding" }}
@@ -134,10 +134,12 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "esker.labels" $context | nindent 4 }}
+  {{- with index $ 2 }}
   annotations:
-    helm.sh/hook: {{ index $ 2 }}
+    helm.sh/hook: {{ . }}
     helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- end }}
 {{- if eq $kind "Role" }}
 rules: {{ toJson (index $ 3) }}
 {{- else if eq $kind "RoleBinding" }}
@@ -148,7 +150,10 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}
+    {{- /* The default is the binding's own namespace, so the plain manifests work in any. */}}
+    {{- if index $ 2 }}
     namespace: {{ $context.Release.Namespace }}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- end -}}
