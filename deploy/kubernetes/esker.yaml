@@ -2,7 +2,7 @@
 #
 # It needs a Secret called esker, and contains none: docs/kubernetes.md says how to make it. This file follows from the chart:
 #
-#   helm template esker deploy/helm/esker --no-hooks --set secret.name=esker --set nodes=3
+#   helm template esker deploy/helm/esker --no-hooks --set secret.name=esker --set nodes=3 --set recordStore=false
 ---
 # Source: esker/templates/disruptions.yaml
 # Machines are emptied one node of the cluster at a time.
@@ -22,16 +22,6 @@ spec:
       app.kubernetes.io/instance: esker
       app.kubernetes.io/component: node
 ---
-# Source: esker/templates/record-store.yaml
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: esker-record-store
-  labels:
-    app.kubernetes.io/name: esker
-    app.kubernetes.io/instance: esker
-    app.kubernetes.io/version: "0.6.0-dev"
----
 # Source: esker/templates/peers.yaml
 # New nodes read this at their first start: they form a cluster, or join the one that some of these belong to.
 apiVersion: v1
@@ -44,34 +34,6 @@ metadata:
     app.kubernetes.io/version: "0.6.0-dev"
 data:
   peers: esker-0.esker-nodes:9100,esker-1.esker-nodes:9100,esker-2.esker-nodes:9100
----
-# Source: esker/templates/record-store.yaml
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: esker-record-store
-  labels:
-    app.kubernetes.io/name: esker
-    app.kubernetes.io/instance: esker
-    app.kubernetes.io/version: "0.6.0-dev"
-rules: [{"apiGroups":["apps"],"resourceNames":["esker"],"resources":["statefulsets"],"verbs":["get"]},{"apiGroups":[""],"resources":["configmaps"],"verbs":["create"]}]
----
-# Source: esker/templates/record-store.yaml
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: esker-record-store
-  labels:
-    app.kubernetes.io/name: esker
-    app.kubernetes.io/instance: esker
-    app.kubernetes.io/version: "0.6.0-dev"
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: esker-record-store
-subjects:
-  - kind: ServiceAccount
-    name: esker-record-store
 ---
 # Source: esker/templates/services.yaml
 # For clients.
@@ -334,43 +296,3 @@ spec:
         resources:
           requests:
             storage: 100Gi
----
-# Source: esker/templates/record-store.yaml
-apiVersion: batch/v1
-kind: Job
-metadata:
-  # A Job is immutable, so each revision replaces it. The spec counts too, since `helm template` always renders revision 1.
-  name: esker-record-store-98bc38a6
-  labels:
-    app.kubernetes.io/name: esker
-    app.kubernetes.io/instance: esker
-    app.kubernetes.io/version: "0.6.0-dev"
-    app.kubernetes.io/component: record-store
-spec:
-  # Never gives up. Only the container restarts, so failed pods don't pile up.
-  backoffLimit: 1000000
-  template:
-    spec:
-      serviceAccountName: esker-record-store
-      enableServiceLinks: false
-      restartPolicy: OnFailure
-      securityContext:
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
-      containers:
-        - name: record-store
-          image: esker:0.6.0-dev
-          imagePullPolicy: IfNotPresent
-          args: [kubernetes, record-store, esker]
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
-          resources: {"requests":{"cpu":"50m","memory":"128Mi"}}

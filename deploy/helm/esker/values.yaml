@@ -7,6 +7,10 @@ nodes: 1
 # Otherwise an upgrade that would remove nodes fails. Such a rollback always does.
 shrinkTo: 0
 
+# Runs a small pod that maintains the ConfigMap NAME-store, so that empty volumes never become a new store. Without it, only
+# upgrades and rollbacks create the ConfigMap. Left out if image.tag names a release before 0.6.
+recordStore: true
+
 image:
   repository: esker
   # By default the chart's appVersion.
@@ -128,7 +132,7 @@ resources:
     cpu: 250m
     memory: 1Gi
 
-# Of the pods of jobs and of `helm test`. Under a quota on limits, add limits here, above and to `backup.resources`.
+# Of the pods of jobs, `recordStore` and `helm test`. Under a quota on limits, add limits here, above and to `backup.resources`.
 jobResources:
   requests:
     cpu: 50m

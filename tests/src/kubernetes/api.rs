@@ -61,12 +61,14 @@ impl Api {
         carried_out.unwrap_or_else(|why| panic!("{why}"));
     }
 
-    /// Awaits the first request that was `forbidden`, or whose object was `missing`.
+    /// Awaits the first event of a kind for a path: `forbidden`, `missing` or `created`.
     #[track_caller]
-    pub(super) fn await_event(&self, what: &str) {
-        let seen = crate::wait::eventually(&format!("the API server reports: {what}"), PATIENCE, || {
-            if self.events(what).is_empty() { Err("not yet".to_owned()) } else { Ok(()) }
-        });
+    pub(super) fn await_event(&self, what: &str, path: &str) {
+        let seen =
+            crate::wait::eventually(&format!("the API server reports: {what} {path}"), PATIENCE, || {
+                let is_reported = self.events(what).iter().any(|(found, _)| found == path);
+                if is_reported { Ok(()) } else { Err("not yet".to_owned()) }
+            });
         seen.unwrap_or_else(|why| panic!("{why}"));
     }
 

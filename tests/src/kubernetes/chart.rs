@@ -110,14 +110,6 @@ impl Manifests {
         self.of_kind("StatefulSet").next().expect("there is one")
     }
 
-    /// The job that records the store.
-    #[track_caller]
-    pub fn record_job(&self) -> &Value {
-        let is_wanted =
-            |job: &&Value| job["metadata"]["labels"]["app.kubernetes.io/component"] == "record-store";
-        self.of_kind("Job").find(is_wanted).expect("there is one")
-    }
-
     /// The jobs of a hook, in their order.
     pub fn jobs(&self, hook: &str) -> Vec<&Value> {
         let note = |job: &Value, name: &str| job["metadata"]["annotations"][name].as_str().map(str::to_owned);

@@ -18,6 +18,7 @@ use tempfile::TempDir;
 
 const NAME: &str = "esker";
 const CLAIMS: &str = "/api/v1/namespaces/default/persistentvolumeclaims";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const SETS: &str = "/apis/apps/v1/namespaces/default/statefulsets";
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 /// How long a probe may take.
@@ -79,22 +80,26 @@ impl Release {
             release.api.store(&format!("{SECRETS}/{NAME}"), &Value::Null);
         }
         release.run_hooks("pre-install").unwrap_or_else(|why| panic!("{why}"));
-        let job = release.start_record_job();
+        let recorder = release.start_recorder();
         release.apply();
-        finish_job("record-store", &job).unwrap_or_else(|why| panic!("{why}"));
+        release.api.await_event("created", &format!("{CONFIG_MAPS}/{NAME}-store"));
+        assert_eq!(recorder.inspect()["State"]["Running"], true, "{}", recorder.logs());
+        // The API server applies one Role at a time, so the recorder can't run beside later hooks.
+        docker_ok(&["rm", "--force", &recorder.id]);
         release.load_created();
         release
     }
 
-    /// Starts the job before its Role applies and before there is any pod. It has to outlast both.
-    fn start_record_job(&mut self) -> Container {
-        let pod = &self.manifests.record_job()["spec"]["template"]["spec"];
+    /// Starts the pod that records the store before its Role applies and before there is any node. It has to outlast both.
+    fn start_recorder(&mut self) -> Container {
+        let (name, set) = (format!("{NAME}-record-store"), format!("{SETS}/{NAME}"));
+        let pod = &self.manifests.get("Deployment", &name)["spec"]["template"]["spec"];
         self.api.allow(&Value::Array(Vec::new()));
-        let job = self.start_job("record-store", pod);
-        self.api.await_event("forbidden");
+        let recorder = self.start_pod(&name, pod);
+        self.api.await_event("forbidden", &set);
         self.api.allow(&self.manifests.get("Role", text(&pod["serviceAccountName"]))["rules"]);
-        self.api.await_event("missing");
-        job
+        self.api.await_event("missing", &set);
+        recorder
     }
 
     /// Upgrades the release to other values, as `helm upgrade` does.
@@ -295,7 +300,7 @@ impl Release {
         Ok(())
     }
 
-    /// Makes the Secrets and ConfigMaps that jobs created available to pods.
+    /// Makes the Secrets and ConfigMaps that jobs and the recorder created available to pods.
     fn load_created(&mut self) {
         for (path, object) in self.api.events("created") {
             let name = path.rsplit('/').next().unwrap_or_default().to_owned();
@@ -307,22 +312,18 @@ impl Release {
         }
     }
 
-    fn start_job(&self, name: &str, spec: &Value) -> Container {
+    fn start_pod(&self, name: &str, spec: &Value) -> Container {
         let pod = Pod { name: name.to_owned(), spec, ordinal: 0, aliases: Vec::new(), claims: Vec::new() };
         self.machine.start(&pod)
     }
 
     fn run_to_its_end(&self, name: &str, spec: &Value) -> Result<String, String> {
-        finish_job(name, &self.start_job(name, spec))
+        let container = self.start_pod(name, spec);
+        let code = container.await_end(PATIENCE);
+        let logs = container.logs();
+        docker_ok(&["rm", &container.id]);
+        if code == 0 { Ok(logs) } else { Err(format!("{name} ended with {code}: {logs}")) }
     }
-}
-
-/// Awaits the end of a job's container, removes it, and returns its logs.
-fn finish_job(name: &str, container: &Container) -> Result<String, String> {
-    let code = container.await_end(PATIENCE);
-    let logs = container.logs();
-    docker_ok(&["rm", &container.id]);
-    if code == 0 { Ok(logs) } else { Err(format!("{name} ended with {code}: {logs}")) }
 }
 
 impl Serves for Release {

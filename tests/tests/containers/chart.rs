@@ -33,11 +33,12 @@ fn kubernetes_accepts_what_all_kinds_of_values_are_rendered_to() {
     }
 }
 
-/// The pods of jobs, backups and tests.
+/// The pods of jobs, backups, tests and the recorder.
 fn other_pods(manifests: &Manifests) -> impl Iterator<Item = &Value> {
     let jobs =
         manifests.of_kind("Job").chain(manifests.of_kind("CronJob").map(|cron| &cron["spec"]["jobTemplate"]));
-    jobs.map(|job| &job["spec"]["template"]).chain(manifests.of_kind("Pod"))
+    let owners = jobs.chain(manifests.of_kind("Deployment"));
+    owners.map(|owner| &owner["spec"]["template"]).chain(manifests.of_kind("Pod"))
 }
 
 /// The names in a list of variables, volumes or mounts.
@@ -193,18 +194,32 @@ fn upgrades_remove_nodes_only_if_shrink_to_says_so_and_rollbacks_never() {
 }
 
 #[test]
-fn the_job_that_records_the_store_is_not_a_hook_and_is_replaced_when_its_pod_changes() {
-    let longest = "esker".repeat(8);
-    let charts = ["image.tag=wrong", "image.tag=right"].map(|tag| Chart::new(&longest).set(&[tag]));
-    let rendered = render_all(&charts);
-    let job = rendered[0].record_job();
-    assert_ne!(job["metadata"]["name"], rendered[1].record_job()["metadata"]["name"]);
-    assert!(job["metadata"]["name"].as_str().is_some_and(|name| name.len() <= 63), "{job:#}");
-    assert!(job["metadata"]["annotations"].is_null(), "{job:#}");
-    assert_eq!(job["spec"]["template"]["spec"]["restartPolicy"], "OnFailure");
-    for kind in ["ServiceAccount", "Role", "RoleBinding"] {
-        let found = rendered[0].get(kind, &format!("{longest}-record-store"));
+fn the_recorder_is_an_ordinary_deployment_that_selects_only_its_own_pod() {
+    let manifests = Chart::new("esker").render();
+    for kind in ["Deployment", "ServiceAccount", "Role", "RoleBinding"] {
+        let found = manifests.get(kind, "esker-record-store");
         assert!(found["metadata"]["annotations"].is_null(), "{found:#}");
+    }
+    let spec = &manifests.get("Deployment", "esker-record-store")["spec"];
+    let selector = &spec["selector"]["matchLabels"];
+    assert_eq!(selector, &spec["template"]["metadata"]["labels"]);
+    assert_eq!(selector["app.kubernetes.io/component"], "record-store");
+    assert!(spec["template"]["spec"]["restartPolicy"].is_null(), "a Deployment allows only the default");
+}
+
+#[test]
+fn the_recorder_is_left_out_if_it_is_disabled_or_the_image_is_too_old() {
+    for (value, is_included) in [
+        ("recordStore=false", false),
+        ("recordStore=null", true),
+        ("image.tag=0.5.0", false),
+        ("image.tag=v0.4.1-arm64", false),
+        ("image.tag=0.6.0", true),
+        ("image.tag=0.50.0", true),
+        ("image.tag=latest", true),
+    ] {
+        let rendered = Chart::new("esker").set(&[value]).template(&[]).success();
+        assert_eq!(rendered.contains("esker-record-store"), is_included, "{value}");
     }
 }
 

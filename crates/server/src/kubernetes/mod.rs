@@ -1,4 +1,4 @@
-//! `esker kubernetes`: what the Helm chart runs in jobs. The image has no shell, so each job is one command.
+//! `esker kubernetes`: what the Helm chart runs beside the nodes. The image has no shell, so each pod runs one command.
 
 mod api;
 mod record;
@@ -27,7 +27,7 @@ pub(crate) enum Kubernetes {
         #[command(flatten)]
         pod: Pod,
     },
-    /// Waits for a ready pod of a StatefulSet, and records in the ConfigMap SET-store that it has a store
+    /// Creates the ConfigMap SET-store whenever it is missing and a StatefulSet has a ready pod; runs until stopped
     RecordStore {
         /// The StatefulSet's name
         set: String,
@@ -129,7 +129,7 @@ impl KubernetesError {
 pub(crate) async fn run(command: Kubernetes) -> Result<String, KubernetesError> {
     match command {
         Kubernetes::CreateSecret { name, pod } => secret::create(&pod.api()?, &name).await,
-        Kubernetes::RecordStore { set, pod } => record::await_store(&pod.api()?, &set).await,
+        Kubernetes::RecordStore { set, pod } => Err(record::keep_recorded(&pod, &set).await),
         Kubernetes::Shrink(given) => shrink::shrink(*given).await,
         Kubernetes::Test(given) => trial::run(&given).await,
     }

@@ -2,31 +2,33 @@
 //! new one. A state directory would need a further claim, which can't be added to an existing StatefulSet.
 
 use super::KubernetesError;
-use super::api::{Api, refused};
+use super::api::{Api, Pod, refused};
 use hyper::{Method, StatusCode};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// After this many failures in a row, the command exits with the error. Kubernetes restarts it, and it reads a fresh token.
+/// After this many failures in a row, the command exits, so that the pod's status shows the error.
 const FAILURES_MAX: u32 = 60;
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Waits for the first ready pod, however long that takes. Succeeds only once the store is recorded.
-pub(super) async fn await_store(api: &Api, set: &str) -> Result<String, KubernetesError> {
+/// Records the store once a pod is ready, and again if the record is lost. Returns only on failure.
+pub(super) async fn keep_recorded(pod: &Pod, set: &str) -> KubernetesError {
     let mut failures = 0;
     loop {
-        match record_if_ready(api, set).await {
-            Ok(true) => return Ok(format!("the ConfigMap {set}-store records the store\n")),
-            Ok(false) => failures = 0,
-            Err(error) => {
-                failures += 1;
-                if failures == FAILURES_MAX {
-                    return Err(error);
-                }
-            }
-        }
-        sleep(PAUSE).await;
+        // Kubernetes rotates the token, so each attempt reads it again.
+        let outcome = match pod.api() {
+            Ok(api) => record_if_ready(&api, set).await,
+            Err(error) => return error,
+        };
+        failures = if outcome.is_ok() { 0 } else { failures + 1 };
+        let interval = match outcome {
+            Ok(true) => RECHECK_INTERVAL,
+            Err(error) if failures == FAILURES_MAX => return error,
+            Ok(false) | Err(_) => POLL_INTERVAL,
+        };
+        sleep(interval).await;
     }
 }
 

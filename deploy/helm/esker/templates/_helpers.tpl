@@ -122,8 +122,8 @@ capabilities:
   drop: [ALL]
 {{- end -}}
 
-{{/* A job's account and rights: (list CONTEXT NAME HOOKS RULES). HOOKS is empty for an ordinary job. */}}
-{{- define "esker.jobAccount" -}}
+{{/* A service account and its rights: (list CONTEXT NAME HOOKS RULES). HOOKS is empty unless it is for a hook. */}}
+{{- define "esker.account" -}}
 {{- $context := index . 0 }}
 {{- $name := printf "%s-%s" (include "esker.name" $context) (index . 1) }}
 {{- range $kind := list "ServiceAccount" "Role" "RoleBinding" }}
@@ -150,10 +150,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}
-    {{- /* The default is the binding's own namespace, so the plain manifests work in any. */}}
-    {{- if index $ 2 }}
     namespace: {{ $context.Release.Namespace }}
-    {{- end }}
 {{- end }}
 {{- end }}
 {{- end -}}

@@ -3,7 +3,7 @@ Creates the Secret with random keys, unless there is one. The job may create Sec
 */}}
 {{- if not .Values.secret.name }}
 {{- $rules := list (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create")) }}
-{{- include "esker.jobAccount" (list . "create-secret" "pre-install,pre-upgrade" $rules) }}
+{{- include "esker.account" (list . "create-secret" "pre-install,pre-upgrade" $rules) }}
 ---
 apiVersion: batch/v1
 kind: Job

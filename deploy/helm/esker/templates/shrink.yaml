@@ -19,7 +19,7 @@ shrinkTo. So rollbacks have a job of their own, which only checks.
 {{- if and $mayShrink $claims }}
 {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "resourceNames" $claims "verbs" (list "delete")) }}
 {{- end }}
-{{- include "esker.jobAccount" (list $ $job $hook $rules) }}
+{{- include "esker.account" (list $ $job $hook $rules) }}
 ---
 apiVersion: batch/v1
 kind: Job
