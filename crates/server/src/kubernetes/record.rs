@@ -41,18 +41,21 @@ pub(super) async fn record_if_ready(api: &Api, set: &str) -> Result<bool, Kubern
         StatusCode::OK | StatusCode::NOT_FOUND => return Ok(false),
         _ => return Err(refused(&format!("the StatefulSet {set} can't be read"), status, &found)),
     }
+    // Even a creation that conflicts is charged to the namespace's quota.
+    let name = format!("{set}-store");
+    if api.ask(Method::GET, ("api/v1", &format!("configmaps/{name}")), None).await?.0 == StatusCode::OK {
+        return Ok(true);
+    }
     // Kubernetes deletes it with its owner, so a release that is installed again can start afresh.
     let owner = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": set, "uid": found["metadata"]["uid"] });
     let record = json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": { "name": format!("{set}-store"), "ownerReferences": [owner] },
+        "metadata": { "name": name, "ownerReferences": [owner] },
         "data": { "exists": "true" },
     });
     match api.ask(Method::POST, ("api/v1", "configmaps"), Some(&record)).await? {
         (StatusCode::CREATED | StatusCode::CONFLICT, _) => Ok(true),
-        (status, answer) => {
-            Err(refused(&format!("the ConfigMap {set}-store can't be created"), status, &answer))
-        }
+        (status, answer) => Err(refused(&format!("the ConfigMap {name} can't be created"), status, &answer)),
     }
 }

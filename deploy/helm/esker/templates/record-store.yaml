@@ -10,6 +10,7 @@ With --reuse-values from an older chart, recordStore is missing, which means tru
 {{- $name := include "esker.name" . }}
 {{- $rules := list (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list $name) "verbs" (list "get")) }}
 {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "verbs" (list "create")) }}
+{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (printf "%s-store" (include "esker.name" $))) "verbs" (list "get")) }}
 {{- include "esker.account" (list . "record-store" "" $rules) }}
 ---
 apiVersion: apps/v1

@@ -16,6 +16,7 @@ shrinkTo. So rollbacks have a job of their own, which only checks.
 {{- $mayShrink := and (eq $job "shrink") (eq (int $.Values.shrinkTo) (int $.Values.nodes)) }}
 {{- $rules := list (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list $name) "verbs" (list "get")) }}
 {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "verbs" (list "create")) }}
+{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (printf "%s-store" (include "esker.name" $))) "verbs" (list "get")) }}
 {{- if and $mayShrink $claims }}
 {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "resourceNames" $claims "verbs" (list "delete")) }}
 {{- end }}
