@@ -212,7 +212,7 @@ fn documentation(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
     run(command.env("RUSTDOCFLAGS", "-D warnings"))
 }
 
-/// Simulated clusters in which things fail: a fixed number of seeds, so that the time does not depend on chance.
+/// Simulated clusters in which things fail. The seeds are fixed, so that neither result nor time depends on chance.
 fn simulation(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let (seeds, coverage) = match context.length {
         // One round of all features, a seed with the events of coding that the round misses, and one that upgrades further groups.
