@@ -261,6 +261,11 @@ impl GroupClock {
         self.set_back().filter(|_| date > self.time).map_or(date, |leap| leap.to)
     }
 
+    /// Whether an unconfirmed jump or a correction came after this date.
+    pub(crate) fn has_leapt_since(self, date: Timestamp) -> bool {
+        self.jump().into_iter().chain(self.set_back()).any(|leap| date < leap.to)
+    }
+
     /// The time that the latest correction abandoned, if there was one.
     pub fn set_back_from(self) -> Option<Timestamp> {
         self.set_back().map(|leap| leap.from)

@@ -1,5 +1,6 @@
 //! What commands and queries both need to know of snapshots and forks.
 
+use crate::clock::is_far_ahead;
 use crate::keys::{self, RowKind};
 use crate::mirrors;
 use crate::past::{self, Version};
@@ -195,15 +196,22 @@ pub(crate) fn expired(
     bucket: BucketId,
     now: Timestamp,
 ) -> Result<Vec<(SnapshotName, SnapshotRecord)>, RowsError> {
-    let (mut snapshots, mut schedules) = (all(rows, bucket)?, schedules(rows, bucket)?);
+    let (mut snapshots, schedules) = (all(rows, bucket)?, schedules(rows, bucket)?);
+    let mut counted = BTreeMap::new();
+    let has_room = snapshots.len() < usize::from(SnapshotRecord::PER_BUCKET_MAX);
     let clock = group_clock(rows)?;
     snapshots.sort_by_key(|(name, snapshot)| Reverse((clock.corrected(snapshot.taken), *name)));
     snapshots.retain(|(_, snapshot)| {
-        let own = schedules.iter_mut().find(|(name, own)| Some(*name) == snapshot.schedule && !own.is_paused);
-        let is_surplus = own.is_some_and(|(_, own)| {
-            let places = own.schedule.count;
-            own.schedule.count = places.saturating_sub(1);
-            places == 0
+        let own = schedules.iter().find(|(name, own)| Some(*name) == snapshot.schedule && !own.is_paused);
+        let is_surplus = own.is_some_and(|(name, ScheduleRecord { schedule, .. })| {
+            let rank = counted.entry(*name).or_insert(0);
+            *rank += 1;
+            // Each leap of the time opens a further slot, whose snapshot must not displace an earlier one ahead of its turn.
+            let span_millis = u64::from(schedule.count) * u64::from(schedule.every_seconds) * 1000;
+            // Those dated in unconfirmed time rotate as usual, or they would pile up in a store that is often switched off.
+            let turn = schedule.slot(snapshot.taken).plus_millis(span_millis);
+            let is_early = now < turn && !is_far_ahead(snapshot.taken, now);
+            *rank > schedule.count && !(is_early && has_room && clock.has_leapt_since(snapshot.taken))
         });
         (is_surplus || snapshot.expires.is_some_and(|time| time <= now)) && !snapshot.is_locked(now)
     });

@@ -14,7 +14,7 @@ use crate::records::{
 use crate::rows::{ReadRows, RowsError};
 use crate::snapshots::{self, Showing, pins_from, queued_after};
 use crate::store::scan::{bucket_of, decode, key_of};
-use crate::store::{load, manifest_of, open_bucket, rows_from, stored};
+use crate::store::{group_clock, load, manifest_of, open_bucket, rows_from, stored};
 use bytes::Bytes;
 use esker_types::{BucketId, BucketName, ObjectKey, Sequence, SnapshotName, Timestamp};
 
@@ -323,7 +323,10 @@ impl QuerySpec for SurveySnapshots {
             }
             let (summary, schedules) = (record.snapshots, snapshots::schedules(rows, bucket)?);
             let is_fork_over = snapshots::is_fork_over(rows, (bucket, &record), self.now)?;
-            let has_expired = summary.pins > 0 && !snapshots::expired(rows, bucket, self.now)?.is_empty();
+            let has_expired = summary.pins > 0 && {
+                let now = group_clock(rows)?.advanced(self.now).expiry_time().min(self.now);
+                !snapshots::expired(rows, bucket, now)?.is_empty()
+            };
             pins += usize::from(summary.pins);
             if is_fork_over || summary != SnapshotSummary::default() || !schedules.is_empty() {
                 page.push(SnapshotStatus {

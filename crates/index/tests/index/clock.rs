@@ -13,7 +13,7 @@ use esker_index::command::{
 use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{Answer, GetGroupClock, ListFutureBuckets, ListGarbage};
-use esker_index::records::{GroupRecord, OutcomeHold};
+use esker_index::records::{GroupRecord, OutcomeHold, Schedule};
 use esker_index::{DryRun, dry_run};
 use esker_types::{
     BucketLock, BucketName, DefaultRetention, FormatLevel, GroupId, RequestId, Retention, RetentionMode,
@@ -194,16 +194,49 @@ fn a_clock_in_the_past_sets_nothing_back() {
     }
 }
 
+/// Returns the snapshots that are left afterwards.
+fn take_scheduled(group: &mut Group, name: &str) -> Vec<String> {
+    let slot = listed(group).schedules[0].1.open_slot(group.now).expect("a snapshot is due");
+    run(group, change(SnapshotChange::TakeScheduled { schedule: named("often"), slot, name: named(name) }));
+    run(group, change(SnapshotChange::Expire));
+    let mut names: Vec<_> = listed(group).snapshots.iter().map(|(name, ..)| name.to_string()).collect();
+    names.sort();
+    names
+}
+
+// snapshots 6
+#[test]
+fn neither_jumps_nor_their_correction_displace_a_scheduled_snapshot_early() {
+    let mut group = ticking();
+    let (real, daily) = (group.now, Schedule { every_seconds: 86_400, count: 1, lock_seconds: None });
+    let (name, schedule) = (named("often"), Some(daily));
+    run(&mut group, change(SnapshotChange::Schedule { name, schedule, may_drop: false, author: None }));
+    take_scheduled(&mut group, "aaa");
+    skip(&mut group, YEAR);
+    assert_eq!(take_scheduled(&mut group, "bbb"), ["aaa", "bbb"]);
+    skip(&mut group, YEAR);
+    assert_eq!(take_scheduled(&mut group, "ccc"), ["aaa", "ccc"]);
+    read_clock(&mut group, real, None);
+    skip(&mut group, HOUR);
+    assert_eq!(take_scheduled(&mut group, "ddd"), ["aaa", "ddd"]);
+    (0..2).for_each(|_| skip(&mut group, DAY / 2));
+    assert_eq!(take_scheduled(&mut group, "eee"), ["eee"]);
+}
+
+// snapshots 6
+#[test]
+fn a_schedule_keeps_rotating_during_a_jump() {
+    let mut group = ticking();
+    run(&mut group, schedule("often", 1, false));
+    take_scheduled(&mut group, "aaa");
+    skip(&mut group, YEAR);
+    take_scheduled(&mut group, "bbb");
+    skip(&mut group, HOUR);
+    assert_eq!(take_scheduled(&mut group, "ccc"), ["ccc"]);
+}
+
 #[test]
 fn upkeep_does_not_wait_for_an_abandoned_time() {
-    let take_scheduled = |group: &mut Group, name| {
-        let slot = listed(group).schedules[0].1.open_slot(group.now).expect("a snapshot is due");
-        run(
-            group,
-            change(SnapshotChange::TakeScheduled { schedule: named("often"), slot, name: named(name) }),
-        );
-        run(group, change(SnapshotChange::Expire));
-    };
     let mut group = ticking();
     let real = group.now;
     skip(&mut group, YEAR);
