@@ -2,9 +2,14 @@
 
 use crate::support::people::{account, put_document, user};
 use crate::support::{Keys, Reply, World};
-use esker_index::command::{ChangeDelivery, CommandBody, DeliveryChange, DeliveryCommand};
+use esker_index::command::{AdjustTime, ChangeDelivery, CommandBody, DeliveryChange, DeliveryCommand};
 use esker_s3::encoding::encode;
 use serde_json::{Value, json};
+use std::time::Duration;
+
+const CENTURY: Duration = Duration::from_secs(36_500 * 86_400);
+const LOCK: &str =
+    "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
 
 struct Pair {
     source: World,
@@ -34,11 +39,15 @@ impl Pair {
     }
 
     async fn put_rules(&self, keys: &Keys, role: &str, destination: &str) -> Reply {
+        self.put_rules_with(keys, role, destination, "").await
+    }
+
+    async fn put_rules_with(&self, keys: &Keys, role: &str, destination: &str, more: &str) -> Reply {
         let rule = format!(
             "<Prefix/><Status>Enabled</Status><Destination><Bucket>arn:aws:s3:::{destination}</Bucket></Destination>"
         );
         let body = format!(
-            "<ReplicationConfiguration><Role>{role}</Role><Rule>{rule}</Rule></ReplicationConfiguration>"
+            "<ReplicationConfiguration><Role>{role}</Role><Rule>{rule}{more}</Rule></ReplicationConfiguration>"
         );
         self.source.configure("/photos?replication=", body).signed_by(keys).send().await
     }
@@ -58,6 +67,18 @@ impl Pair {
                 status => return status.to_owned(),
             }
         }
+    }
+
+    async fn await_error(&self, text: &str) {
+        let has_failed = |command: &CommandBody| {
+            let CommandBody::Delivery(DeliveryCommand::ChangeDelivery(ChangeDelivery { change, .. })) =
+                command
+            else {
+                return false;
+            };
+            matches!(change, DeliveryChange::ReportCopies(report, _) if report.error.as_ref().is_some_and(|it| it.contains(text)))
+        };
+        self.source.metadata.until(has_failed).await;
     }
 
     async fn keys_there(&self) -> Vec<String> {
@@ -131,14 +152,7 @@ async fn objects_are_read_as_the_user_who_set_the_rules() {
     // Without the role nothing is sent, and nothing is given up.
     pair.allow_anna(json!(rights[1..])).await;
     source.put("/photos/later", "x").send().await.expect(200);
-    let has_failed = |command: &CommandBody| {
-        let CommandBody::Delivery(DeliveryCommand::ChangeDelivery(ChangeDelivery { change, .. })) = command
-        else {
-            return false;
-        };
-        matches!(change, DeliveryChange::ReportCopies(report, _) if report.error.as_ref().is_some_and(|it| it.contains("iam:PassRole")))
-    };
-    source.metadata.until(has_failed).await;
+    pair.await_error("iam:PassRole").await;
     assert_eq!(pair.keys_there().await, ["open"]);
     pair.put_rules(&Keys::root(), &role("far"), "copy").await.expect(200);
     for key in ["later", "secret", "tagged"] {
@@ -167,17 +181,37 @@ async fn a_bucket_that_replicates_takes_no_replicas_and_keeps_its_versioning() {
 
 #[tokio::test]
 async fn a_store_in_the_future_replicates_a_lock_that_still_binds_by_the_clock() {
-    let (pair, century) = (Pair::start().await, std::time::Duration::from_secs(36_500 * 86_400));
-    let lock =
-        "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
-    pair.source.clock.advance(century);
-    pair.source.clock.set_local_lag(century);
+    let pair = Pair::start().await;
+    pair.source.clock.advance(CENTURY);
+    pair.source.clock.set_local_lag(CENTURY);
     pair.source.objects.identities.look_now().await;
-    pair.source.configure("/photos?object-lock", lock).send().await.expect(200);
-    pair.far.configure("/copy?object-lock", lock).send().await.expect(200);
+    pair.source.configure("/photos?object-lock", LOCK).send().await.expect(200);
+    pair.far.configure("/copy?object-lock", LOCK).send().await.expect(200);
     pair.put_rules(&Keys::root(), &role("far"), "copy").await.expect(200);
     let put = pair.source.checked("PUT", "/photos/key", "x").header("x-amz-object-lock-mode", "COMPLIANCE");
     put.header("x-amz-object-lock-retain-until-date", "2100-01-01T00:00:00Z").send().await.expect(200);
+    assert_eq!(pair.settled("key").await, "COMPLETED");
+    assert_eq!(pair.far.get("/copy/key").send().await.header("x-amz-object-lock-mode"), Some("COMPLIANCE"));
+}
+
+#[tokio::test]
+async fn a_version_whose_lock_a_jump_has_skipped_fails_until_the_lock_is_sent() {
+    let pair = Pair::start().await;
+    let source = &pair.source;
+    source.metadata.apply(AdjustTime::Tick);
+    pair.far.configure("/copy?object-lock", LOCK).send().await.expect(200);
+    source.configure("/photos?object-lock", LOCK).send().await.expect(200);
+    let put = source.checked("PUT", "/photos/key", "x").header("x-amz-object-lock-mode", "COMPLIANCE");
+    put.header("x-amz-object-lock-retain-until-date", "2100-01-01T00:00:00Z").send().await.expect(200);
+    source.clock.advance(CENTURY);
+    source.objects.identities.look_now().await;
+    let existing = "<ExistingObjectReplication><Status>Enabled</Status></ExistingObjectReplication>";
+    pair.put_rules_with(&Keys::root(), &role("far"), "copy", existing).await.expect(200);
+    assert_eq!(pair.settled("key").await, "FAILED");
+    assert_eq!(pair.keys_there().await, ["key"]);
+
+    source.clock.set_local_lag(CENTURY);
+    pair.put_rules_with(&Keys::root(), &role("far"), "copy", existing).await.expect(200);
     assert_eq!(pair.settled("key").await, "COMPLETED");
     assert_eq!(pair.far.get("/copy/key").send().await.header("x-amz-object-lock-mode"), Some("COMPLIANCE"));
 }

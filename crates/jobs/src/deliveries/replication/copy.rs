@@ -23,10 +23,10 @@ use esker_s3::replication::ReplicationRule;
 use esker_s3::request::operation::{BucketConfiguration, ConfigurationOperation};
 use esker_s3::request::{ObjectHeaders, Operation};
 use esker_s3::tags::{TagSet, Tagged};
-use esker_s3::times::{format_iso8601, parse_http_date};
+use esker_s3::times::{format_iso8601, parse_http_date, parse_iso8601};
 use esker_s3::xml::write;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{LegalHold, ObjectKey, Retention, Sequence, VersionId};
+use esker_types::{LegalHold, ObjectKey, Retention, Sequence, Timestamp, VersionId};
 use futures::future::BoxFuture;
 use http::header::{CONTENT_LENGTH, ETAG, LAST_MODIFIED};
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -40,6 +40,8 @@ const RETENTION_MARGIN_MILLIS: u64 = 60_000;
 const SKEW_SECONDS_MAX: u64 = 15 * 60;
 const MAY_BE_NEWER: &str = "This version was restored from a backup, and the destination has another object that may be \
                             newer. Copy that back, or write the key again to replace it.";
+const ENDED_BY_JUMP: &str = "Its retention was not sent, because it has ended only by an unconfirmed jump of the clock. \
+                             Correct or confirm the clock, and put the configuration again.";
 
 /// Sends tasks to one bucket of a store.
 #[derive(Clone)]
@@ -317,12 +319,21 @@ impl Copier {
         }
         self.destination.upload(&object, headers).await?;
         self.job.notes.sent.fetch_add(1, Ordering::Relaxed);
-        Ok(())
+        self.check_omitted(record.lock.retention.filter(|_| retention.is_none())).await
     }
 
     fn lasting(&self, record: &ObjectRecord) -> Option<Retention> {
-        let now = self.objects.clock.local_now();
-        record.lock.retention.filter(|it| it.until > now.plus_millis(RETENTION_MARGIN_MILLIS))
+        record.lock.retention.filter(|it| outlasts(*it, self.objects.clock.local_now()))
+    }
+
+    /// A copy is incomplete without a retention that only a jump of the clock has ended. Waiting would hold up all later objects.
+    async fn check_omitted(&self, omitted: Option<Retention>) -> Result<(), Fault> {
+        if let Some(retention) = omitted
+            && outlasts(retention, self.objects.metadata.expiry_time(self.job.id.group).await?)
+        {
+            return Err(Fault::Leave(ENDED_BY_JUMP.to_owned()));
+        }
+        Ok(())
     }
 
     /// Sets attributes of an equal object: the one that changed, or else those that it has, whose changes may have been missed.
@@ -338,18 +349,29 @@ impl Copier {
             false => !version.tags.is_empty() || *work == Work::Update(Attribute::Tags),
         };
         let hold = object.lock.legal_hold.filter(|hold| *hold == LegalHold::On || !only_adds);
+        let retention = self.lasting(object);
         for (attribute, name, document) in [
             (Attribute::Tags, "tagging", has_tags.then(|| write::tagging(&version.tags))),
             (Attribute::LegalHold, "legal-hold", hold.map(write::legal_hold)),
-            (Attribute::Retention, "retention", self.lasting(object).map(write::retention)),
+            (Attribute::Retention, "retention", retention.map(write::retention)),
         ] {
             let Some(document) = document.filter(|_| is_wanted(attribute)) else { continue };
             // By its id, so that a late request can't change a successor.
             let id = text("x-amz-version-id");
             self.destination.set_attribute(&version.entry.key, (name, id), document.into()).await?;
         }
-        Ok(())
+        let is_there = |it: &Retention| {
+            let until = text("x-amz-object-lock-retain-until-date").and_then(parse_iso8601);
+            text("x-amz-object-lock-mode") == Some(write::mode_name(it.mode))
+                && until.is_some_and(|until| until.seconds() >= it.until.seconds())
+        };
+        let is_omitted = retention.is_none() && is_wanted(Attribute::Retention);
+        self.check_omitted(object.lock.retention.filter(|it| is_omitted && !is_there(it))).await
     }
+}
+
+fn outlasts(retention: Retention, time: Timestamp) -> bool {
+    retention.until > time.plus_millis(RETENTION_MARGIN_MILLIS)
 }
 
 /// Nothing can be sent until somebody sets the rules again, so the backlog waits.
