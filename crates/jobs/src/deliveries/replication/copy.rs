@@ -41,7 +41,8 @@ const SKEW_SECONDS_MAX: u64 = 15 * 60;
 const MAY_BE_NEWER: &str = "This version was restored from a backup, and the destination has another object that may be \
                             newer. Copy that back, or write the key again to replace it.";
 const ENDED_BY_JUMP: &str = "Its retention was not sent, because it has ended only by an unconfirmed jump of the clock. \
-                             Correct or confirm the clock, and put the configuration again.";
+                             Correct or confirm the clock, and put the configuration again. That repairs only current \
+                             versions: lock older ones at the destination.";
 
 /// Sends tasks to one bucket of a store.
 #[derive(Clone)]
