@@ -17,6 +17,9 @@ pub struct AppendRequest {
     /// How far that time is ahead of the time of day, in microseconds.
     #[prost(uint64, tag = "6")]
     pub ahead_micros: u64,
+    /// Fingerprints of some committed entries; empty up to release 0.5.0.
+    #[prost(bytes = "bytes", tag = "7")]
+    pub term_bounds: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AppendReply {
@@ -106,7 +109,7 @@ pub struct SnapshotHeader {
     /// What the rows include: format version, last log id, membership.
     #[prost(bytes = "bytes", tag = "2")]
     pub meta: ::prost::bytes::Bytes,
-    /// The log ids on both sides of the latest changes of leader; empty up to release 0.5.0.
+    /// The log ids and fingerprints around the latest changes of leader; empty up to release 0.5.0.
     #[prost(bytes = "bytes", tag = "3")]
     pub term_bounds: ::prost::bytes::Bytes,
 }

@@ -9,7 +9,7 @@ use esker_index::rows::{Overlay, RowsError};
 use openraft::EntryPayload;
 
 use crate::machine::Chunk;
-use crate::rows::{GroupRows, RowsFailure, TermBounds};
+use crate::rows::{GroupRows, RowsFailure};
 use crate::types::{Applied, CommandBytes, SnapshotMeta, StoredMembership};
 
 /// What applying a chunk gives.
@@ -40,10 +40,11 @@ pub(crate) fn apply(rows: &GroupRows, chunk: Chunk) -> Result<(), RowsFailure> {
             Err(Stopped::Failed(failure)) => return Err(failure),
         }
     };
-    let last = rows.view().pointer.applied;
-    rows.add_term_bounds(&TermBounds::among(
-        last.into_iter().chain(chunk.iter().map(|(entry, _)| entry.log_id)),
-    ))?;
+    let bounds = {
+        let view = rows.view();
+        view.bounds.additions(view.pointer.applied, chunk.iter().map(|(entry, _)| entry))
+    };
+    rows.add_term_bounds(&bounds)?;
     rows.commit(changes, meta)?;
     if !refused.is_empty() {
         // After a crash nobody would wait for the entry, and nothing would show that it was refused.

@@ -28,6 +28,7 @@ use crate::network::{
 };
 use crate::node::{Observer, are_two};
 use crate::proto;
+use crate::rows::GroupRows;
 use crate::snapshot::SnapshotData;
 use crate::types::{LogId, Peer, Snapshot, TypeConfig, Vote};
 
@@ -44,6 +45,7 @@ pub(crate) struct NetworkFactory {
     pub(crate) peers: Peers,
     pub(crate) group: GroupId,
     pub(crate) node: NodeId,
+    pub(crate) rows: Arc<GroupRows>,
     pub(crate) time: Arc<GroupTime>,
     pub(crate) conditions: Arc<Conditions>,
     pub(crate) followers: Arc<Followers>,
@@ -64,7 +66,14 @@ struct Evicted;
 
 impl NetworkFactory {
     fn peer(&self, target: u64, peer: &Peer, link: Link) -> PeerClient {
-        PeerClient { own: self.clone(), target, address: peer.address.clone(), link, heartbeat_at: None }
+        PeerClient {
+            own: self.clone(),
+            target,
+            address: peer.address.clone(),
+            link,
+            heartbeat_at: None,
+            appends: 0,
+        }
     }
 }
 
@@ -95,6 +104,8 @@ pub(crate) struct PeerClient {
     link: Link,
     /// When the last heartbeat was sent.
     heartbeat_at: Option<Instant>,
+    /// Heartbeats and messages with entries so far.
+    appends: usize,
 }
 
 impl PeerClient {
@@ -206,7 +217,10 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             return Err(Unreachable::new(&Evicted).into());
         }
         let time = &self.own.time;
-        let mut message = convert::append_request(&rpc);
+        let last = rpc.entries.last().map(|entry| entry.log_id);
+        let bounds = self.own.rows.view().bounds.sample(rpc.prev_log_id, last, self.appends);
+        self.appends = self.appends.wrapping_add(1);
+        let mut message = convert::append_request(&rpc, &bounds);
         // openraft allows as much for entries as for a heartbeat. What they would tell of the time may be old on arrival.
         let timeout = match rpc.entries.is_empty() {
             true => {

@@ -9,10 +9,14 @@ use openraft::raft::{
 
 use crate::codec::{Encoded, decode_option, encode_option};
 use crate::proto::{self, append_reply, transfer_leader_reply};
+use crate::rows::TermBounds;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
 /// The message, without the sender's clock.
-pub(crate) fn append_request(request: &AppendEntriesRequest<TypeConfig>) -> proto::AppendRequest {
+pub(crate) fn append_request(
+    request: &AppendEntriesRequest<TypeConfig>,
+    bounds: &TermBounds,
+) -> proto::AppendRequest {
     proto::AppendRequest {
         vote: request.vote.encode(),
         previous_log_id: encode_option(request.prev_log_id.as_ref()),
@@ -20,6 +24,7 @@ pub(crate) fn append_request(request: &AppendEntriesRequest<TypeConfig>) -> prot
         entries: request.entries.iter().map(Encoded::encode).collect(),
         clock_micros: 0,
         ahead_micros: 0,
+        term_bounds: bounds.encode(),
     }
 }
 

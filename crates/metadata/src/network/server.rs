@@ -217,11 +217,12 @@ impl Handler for RaftService {
 async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::AppendReply, Status> {
     let clock = Reading { time: Timestamp(message.clock_micros), ahead_micros: message.ahead_micros };
     let bytes = message.entries.iter().map(|entry| entry.len() as u64).sum();
+    let bounds = take_snapshot::read_bounds(message.term_bounds.clone())?;
     let request = convert::read_append_request(message).map_err(malformed)?;
     if !request.entries.is_empty() && !group.has_room_for_entries(bytes) {
         return Err(no_room());
     }
-    divergence::check(group, &request)?;
+    divergence::check(group, &request, bounds)?;
     let sent = Sent::of(&request);
     let reply = group.raft().append_entries(request).await.map_err(stopped)?;
     if !matches!(reply, Err(AppendError::HigherVote(_))) {

@@ -38,7 +38,8 @@ pub(crate) async fn take(group: &Group, mut messages: Messages) -> Result<Snapsh
     divergence::check_committed(
         group,
         group.rows().pointer().applied,
-        bounds.0.iter().copied().chain(meta.last_log_id),
+        &bounds,
+        meta.last_log_id.into_iter(),
     )?;
     let rows = receive(group.rows(), bounds, messages).await?;
     let snapshot = Snapshot { meta, snapshot: SnapshotData::Received(rows) };

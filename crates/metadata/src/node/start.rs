@@ -234,6 +234,7 @@ pub(super) async fn start_group(
         peers: parts.peers.clone(),
         group: id,
         node: settings.node,
+        rows: Arc::clone(&rows),
         time: Arc::clone(&time),
         conditions: Arc::clone(&parts.conditions),
         followers: Arc::default(),

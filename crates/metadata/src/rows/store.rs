@@ -263,7 +263,7 @@ impl GroupRows {
 
     /// Records changes of leader among entries that are about to be applied, without syncing.
     pub(crate) fn add_term_bounds(&self, new: &TermBounds) -> Result<(), KvError> {
-        if new.0.is_empty() {
+        if *new == TermBounds::default() {
             return Ok(());
         }
         let view = self.view();

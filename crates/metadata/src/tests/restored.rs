@@ -311,3 +311,59 @@ async fn a_snapshot_of_another_history_does_not_overwrite_the_forgotten_writes()
     until("it notices the other history", async || returned.0.has_diverged()).await;
     assert_eq!(*cluster.engine(witness).snapshots.borrow(), 0);
 }
+
+/// Starts two nodes and has the first elected. Returns its term.
+async fn start_and_elect(cluster: &mut Cluster, nodes: [usize; 2]) -> u64 {
+    let group = |cluster: &Cluster, at| cluster.client(at).0.group(GROUP).unwrap();
+    cluster.start(nodes[1]).await;
+    group(cluster, nodes[1]).raft().runtime_config().elect(false);
+    cluster.start(nodes[0]).await;
+    wait(&cluster.client(nodes[0]), "it is elected", |status| status.role == Role::Leader).await;
+    group(cluster, nodes[0]).observe().look(|metrics| metrics.current_term)
+}
+
+/// A restored leader wins the same term again, with the vote of a node that missed it.
+async fn lead_one_term_twice(adjust: fn(&mut Settings), is_ready: fn(&GroupStatus) -> bool) {
+    let mut cluster = Cluster::form_on(Machine::simulated, adjust).await;
+    let bucket = cluster.client(0).create_bucket("alpha").await;
+    cluster.assert_equal_states().await;
+    let restored = cluster.leader().await;
+    let [witness, away] = [1, 2].map(|next| (restored + next) % 3);
+    for at in [witness, away, restored] {
+        cluster.kill(at).await;
+    }
+    let backup = cluster.back_up(restored);
+    let term = start_and_elect(&mut cluster, [restored, witness]).await;
+    cluster.client(restored).put(bucket, "forgotten").await;
+    cluster.assert_equal_states().await;
+    for at in [witness, restored] {
+        cluster.kill(at).await;
+    }
+
+    cluster.restore(restored, backup);
+    assert_eq!(start_and_elect(&mut cluster, [restored, away]).await, term);
+    let leader = cluster.client(restored);
+    for i in 0..40 {
+        leader.put(bucket, &format!("key-{i}")).await;
+    }
+    wait(&leader, "its log is as the case needs it", is_ready).await;
+    cluster.start(witness).await;
+    let returned = cluster.client(witness);
+    until("it notices the other history", async || returned.0.has_diverged()).await;
+    assert_eq!(*cluster.engine(witness).snapshots.borrow(), 0);
+    assert!(returned.applied() < 20, "it applied nothing of the other history");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn entries_of_a_term_that_was_led_twice_are_refused() {
+    lead_one_term_twice(patient, |status| status.purged_index.is_none()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_term_that_was_led_twice_is_noticed_after_its_start_was_purged() {
+    let purging = |settings: &mut Settings| {
+        patient(settings);
+        (settings.entries_per_snapshot, settings.entries_kept) = (10, 0);
+    };
+    lead_one_term_twice(purging, |status| status.purged_index > Some(20)).await;
+}
