@@ -35,6 +35,8 @@ use tokio::time::timeout;
 pub(super) const SUMMARY_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a further group's leader may take to describe its followers.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the current topology may take, before the last known one is reported.
+const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Where a node finds what it tells.
 pub(crate) struct Sources {
@@ -136,7 +138,7 @@ impl Report {
     /// Everything that this node knows, and the disks that servers `reported`.
     pub(crate) async fn collect(&self, reported: Vec<ServerDisk>, peers: &dyn Peers) -> Status {
         let Sources { cluster, node, views, background, .. } = &self.sources;
-        let view = views.latest();
+        let mut view = views.latest();
         let work = background.status();
         let listed = view.as_deref().map(|view| view.raft_groups().clone()).unwrap_or_default();
         let open = listed.open();
@@ -146,6 +148,9 @@ impl Report {
         .await;
         if groups[0].quorum {
             buckets::name_stopped(&*self.sources.metadata, &mut groups).await;
+            // The latest view may lack a change that another node has just acknowledged.
+            let current = timeout(VIEW_TIMEOUT, views.refresh()).await.ok().and_then(Result::ok);
+            view = current.filter(|current| *current.raft_groups() == listed).or(view);
         }
         let now = self.sources.clock.now();
         let nodes = view.as_deref().map(|view| nodes(view, &work, *node, &groups, now)).unwrap_or_default();
