@@ -48,7 +48,16 @@ pub(crate) async fn take_in(
             );
         } else {
             let agreed = CommandBody::from(SetClusterSettings { settings: agreed });
-            while let Err(error) = registrar.proposals.propose(agreed.clone()).await {
+            loop {
+                let error = match registrar.proposals.propose(agreed.clone()).await {
+                    Ok(Ok(())) => break,
+                    Ok(Err(refusal)) if refusal.is_untimely() => refusal.to_string(),
+                    Ok(Err(refusal)) => {
+                        tracing::warn!(%refusal, "the cluster keeps its settings: esker admin cluster set changes them");
+                        break;
+                    }
+                    Err(error) => error.to_string(),
+                };
                 tracing::info!(%error, "waiting for the cluster's first group");
                 tokio::time::sleep(PAUSE).await;
             }
@@ -67,7 +76,7 @@ pub(crate) async fn take_in(
             (false, true) => given.erasure.unwrap_or(ErasureMode::Off),
             (false, false) => given.mode(),
         };
-        let is_needed = mode != ErasureMode::Off && settings.upgrade != UpgradeEnd::Held;
+        let is_needed = settings.upgrade != UpgradeEnd::Held;
         first_code::reach_level(end_upgrade, || is_needed && !is_finished()).await;
         first_code::commit(mode, &registrar.proposals, &registrar.views).await;
     }

@@ -31,14 +31,14 @@ pub fn check(settings: &ClusterSettings, nodes: usize) -> Result<(), String> {
     })
 }
 
-/// Tries to raise the format level, and again while the code `is_blocked`: a founder may miss one call.
+/// Tries to raise the format level, and again while it `is_too_low`: a founder may miss one call.
 pub(crate) async fn reach_level<F: Future<Output = ()>>(
     raise: impl Fn() -> F,
-    is_blocked: impl Fn() -> bool,
+    is_too_low: impl Fn() -> bool,
 ) {
     raise().await;
     for _ in 0..LEVEL_RETRIES {
-        if !is_blocked() {
+        if !is_too_low() {
             return;
         }
         tokio::time::sleep(RETRY_PAUSE).await;
