@@ -181,13 +181,15 @@ pub struct ConsoleProbe {
     waiting: Arc<Waiting>,
     /// Cancelled when the start has ended. Until then the gateway may accept root keys that this start replaces.
     started: CancellationToken,
+    /// Why the state directory does not record the store, if so.
+    pub unrecorded_store: watch::Sender<Option<String>>,
 }
 
 impl ConsoleProbe {
     /// A probe without a node yet. `metrics` renders Prometheus' text format.
     pub fn new(metrics: Render, waiting: Arc<Waiting>, started: CancellationToken) -> ConsoleProbe {
         let (node, buckets) = (watch::Sender::new(None), BucketMetrics::default());
-        ConsoleProbe { node, metrics, buckets, waiting, started }
+        ConsoleProbe { node, metrics, buckets, waiting, started, unrecorded_store: watch::Sender::new(None) }
     }
 
     /// Answers for this node from now on, also in the gauges of the cluster.
@@ -238,6 +240,7 @@ impl Probe for ConsoleProbe {
         if let Some(ring) = &*node.ring.borrow() {
             remarks.extend(ring.refusal.iter().chain(&ring.remarks).cloned());
         }
+        remarks.extend(self.unrecorded_store.borrow().clone());
         remarks
     }
 

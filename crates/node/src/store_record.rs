@@ -7,9 +7,13 @@ use crate::start_error::StartError;
 use esker_env::{Disk, DiskResult, Permissions, read_file, write_atomically};
 use esker_types::ClusterId;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
 
 const FILE: &str = "store";
 const FILE_BYTES_MAX: u64 = 4096;
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// Why this server must not found a store, if so.
 pub(crate) fn veto(settings: &Settings, disk: &dyn Disk) -> Option<String> {
@@ -39,23 +43,49 @@ pub fn check_empty_start(settings: &Settings, disk: &dyn Disk) -> Result<(), Sta
     }
 }
 
-/// Records the store durably. A failure is only logged: a full system disk must not stop a store whose own disks are sound.
-pub fn keep(settings: &Settings, disk: &dyn Disk, cluster: ClusterId) {
-    if let Some(dir) = &settings.state_dir
-        && let Err(error) = write(disk, dir, cluster)
-    {
-        tracing::error!(%error, "state_dir is not writable, so an unmounted disk could become a new, empty store");
-    }
+/// Records the store durably. A full system disk must not stop a store whose own disks are sound, so a failure is retried in the
+/// background, and `unrecorded` describes it meanwhile.
+pub async fn keep(
+    settings: &Settings,
+    disk: Arc<dyn Disk>,
+    cluster: ClusterId,
+    unrecorded: watch::Sender<Option<String>>,
+) {
+    let Some(dir) = settings.state_dir.clone() else { return };
+    let record = move |attempt| {
+        let (disk, dir) = (disk.clone(), dir.clone());
+        esker_env::spawn_blocking(move || write(&*disk, &dir, cluster, attempt))
+    };
+    let Ok(Err(error)) = record(Attempt::First).await else { return };
+    let remark =
+        format!("state_dir is not writable, so an unmounted disk could become a new, empty store: {error}");
+    tracing::error!("{remark}");
+    unrecorded.send_replace(Some(remark));
+    tokio::spawn(async move {
+        while !matches!(record(Attempt::Retry).await, Ok(Ok(()))) {
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+        unrecorded.send_replace(None);
+        tracing::info!("state_dir now records the store");
+    });
 }
 
-fn write(disk: &dyn Disk, dir: &Path, cluster: ClusterId) -> DiskResult<()> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Attempt {
+    First,
+    Retry,
+}
+
+fn write(disk: &dyn Disk, dir: &Path, cluster: ClusterId, attempt: Attempt) -> DiskResult<()> {
     let (file, text) = (dir.join(FILE), format!("esker store, format 1\ncluster {cluster}\n"));
-    match read_file(disk, &file, FILE_BYTES_MAX)? {
-        Some(found) if found == text.as_bytes() => return Ok(()),
-        Some(_) => {
-            tracing::warn!(%cluster, "this server last ran a different store; unless you restored it, check its mounts");
-        }
-        None => disk.create_dir_all(dir)?,
+    let found = read_file(disk, &file, FILE_BYTES_MAX)?;
+    if found.as_deref() == Some(text.as_bytes()) {
+        // An earlier attempt may have ended just after its rename.
+        return disk.sync_dir(dir);
     }
+    if found.is_some() && attempt == Attempt::First {
+        tracing::warn!(%cluster, "this server last ran a different store; unless you restored it, check its mounts");
+    }
+    disk.create_dir_all(dir)?;
     write_atomically(disk, &file, text.as_bytes(), Permissions::Default)
 }

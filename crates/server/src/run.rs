@@ -252,7 +252,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         Some(disks) => process.start_disks(disks, cluster).await?,
     };
     let Process { world, tls, probe, ways, .. } = process;
-    store_record::keep(&settings.node, &*world.disk, cluster);
+    store_record::keep(&settings.node, world.disk.clone(), cluster, probe.unrecorded_store.clone()).await;
     let scheme = if tls.is_some() { "https" } else { "http" };
     ways.started.cancel();
     let serving = s3.zip(addresses.0).map(|(s3, address)| {

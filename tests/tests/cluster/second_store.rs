@@ -99,6 +99,26 @@ fn a_server_with_a_state_directory_founds_no_second_store_until_the_record_is_de
 }
 
 #[test]
+fn a_state_directory_that_can_not_be_written_is_reported_until_it_records_the_store() {
+    let mut cluster = Cluster::stopped_alone(Options::nodes(0));
+    let (node, scratch) = (cluster.node_mut(0), scratch_dir());
+    node.start();
+    node.await_ready(PATIENCE);
+    // Permissions would not stop root.
+    let state = scratch.path().join("state");
+    std::fs::write(&state, "").expect("a file in the way");
+    node.set_env("ESKER_STATE_DIR", &state.to_string_lossy());
+    node.restart();
+    node.await_ready(PATIENCE);
+    let is_reported = || node.ready_text().expect("it serves").contains("state_dir is not writable");
+    assert!(is_reported());
+
+    std::fs::remove_file(&state).expect("it exists");
+    node.await_line("state_dir now records the store", PATIENCE);
+    assert!(state.join("store").exists() && !is_reported());
+}
+
+#[test]
 fn an_emptied_first_node_founds_nothing_with_wrong_settings_and_yields_even_after_it_was_declared_lost() {
     let mut cluster = Cluster::grown(Options::nodes(3));
     let id = cluster.await_settled(0).cluster();
