@@ -66,12 +66,12 @@ pub(super) struct Filled {
 }
 
 impl Restoring<'_> {
-    /// Fills the directories.
-    pub(super) async fn fill(&self, world: &World) -> Result<Filled, BackupError> {
+    /// Fills the directories. None if an earlier run had, whose findings are lost.
+    pub(super) async fn fill(&self, world: &World) -> Result<Option<Filled>, BackupError> {
         let disk = &*world.disk;
         if let Some(dirs) = self.filled_and_partly_marked(disk)? {
             dirs.iter().try_for_each(|dir| unmark(dir, disk))?;
-            return Ok(Filled::default());
+            return Ok(None);
         }
         let mut is_resumed = false;
         for own in self.own {
@@ -100,7 +100,7 @@ impl Restoring<'_> {
             )?;
         }
         dirs.iter().try_for_each(|dir| unmark(dir, disk))?;
-        Ok(Filled { damaged, suspended })
+        Ok(Some(Filled { damaged, suspended }))
     }
 
     /// The directories that are still marked, if this very restore stopped while it removed its marks. Nothing else may be

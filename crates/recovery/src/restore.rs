@@ -144,8 +144,15 @@ impl Restore {
             identity_key: key,
             loss,
         };
-        let Filled { damaged, suspended } = restoring.fill(world).await?;
+        let filled = restoring.fill(world).await?;
         let mut conclusion = conclusion(&settings, &founders, &cluster);
+        if filled.is_none() {
+            terminal::note(
+                "esker: warning: an earlier run wrote the data, so this report omits what it skipped or paused. \
+                Run this command with --check, and once the cluster runs, `esker admin status` and `esker job list`",
+            );
+        }
+        let Filled { damaged, suspended } = filled.unwrap_or_default();
         if !damaged.is_subset(&missing) {
             conclusion += "Damaged files were skipped. Once the cluster runs, record their loss with `esker accept-loss`.\n";
         }

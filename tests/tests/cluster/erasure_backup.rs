@@ -217,9 +217,11 @@ async fn six_disks_at_4_plus_2_are_salvaged_and_restored_without_two_of_three_vo
     std::fs::create_dir(disk(6)).expect("a directory");
     restore().success();
     // It continues if it stopped before it removed its marks, or between two of them.
-    for marked in [1..=6, 5..=6] {
+    for (marked, omits) in [(1..=6, false), (5..=6, true)] {
         marked.for_each(|number| std::fs::write(disk(number).join("restoring"), "").expect("a mark"));
-        restore().success();
+        let resumed = restore();
+        assert_eq!(resumed.stderr.contains("omits what it skipped or paused"), omits, "{}", resumed.stderr);
+        resumed.success();
         assert!((1..=6).all(|number| !disk(number).join("restoring").exists()));
     }
     assert!(restore().failure().contains("restore into an empty directory"));
