@@ -12,10 +12,10 @@ use tokio::sync::watch;
 pub(crate) const MARK: &str = "diverged";
 
 /// Refuses a marked directory.
-pub(crate) fn check(disk: &dyn Disk, dir: &DataDir) -> Result<(), StartError> {
+pub fn check(disk: &dyn Disk, dir: &DataDir) -> Result<(), StartError> {
     let mark = dir.path().join(MARK);
     match disk.metadata(&mark).map_err(DataDirError::Disk)? {
-        Some(_) => Err(StartError::Diverged(mark)),
+        Some(_) => Err(StartError::Diverged { mark, node: dir.node() }),
         None => Ok(()),
     }
 }

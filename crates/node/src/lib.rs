@@ -15,7 +15,7 @@ pub mod damaged_log;
 mod damaged_marker;
 mod directory;
 pub mod disks;
-mod diverged;
+pub mod diverged;
 pub mod first_code;
 pub mod forming;
 pub mod hooks;

@@ -57,11 +57,11 @@ pub enum StartError {
     #[error("the recovery of {} did not finish: run `esker recover` again", .0.display())]
     HalfRecovered(PathBuf),
     #[error(
-        "{} says that this node has acknowledged writes that its cluster lacks: save them with `esker salvage`, and then replace \
-         the node",
-        .0.display()
+        "{} says that this node has acknowledged writes that its cluster lacks: save them with `esker salvage`, and only then \
+         start it with --rejoin-as-new {node}",
+        .mark.display()
     )]
-    Diverged(PathBuf),
+    Diverged { mark: PathBuf, node: NodeId },
     #[error(transparent)]
     Settle(#[from] SettleError),
     #[error("the plan of the cluster: {0}")]
@@ -141,7 +141,7 @@ pub enum StartError {
     NoDiskLeft(String),
     #[error("a task of the start was lost: {0}")]
     Task(#[from] tokio::task::JoinError),
-    #[error("metadata failed, so the process must restart to know what the disk holds: {0}")]
+    #[error("metadata failed, so the process stops: {0}")]
     Failed(String),
 }
 

@@ -31,6 +31,9 @@ use std::io;
 use std::sync::Arc;
 
 const BLOBS_PER_PAGE: usize = 1000;
+const NEXT_IF_DIVERGED: &str = "This node has writes that its cluster lacks, so leave the other nodes running. Restore this very \
+    backup to a spare server, with --backup and its name, --accept-data-loss and --identity-key, and copy the writes back from there.\n";
+
 const NEXT: &str = "Salvage all other surviving nodes into the same repository. `esker restore` then says what is missing.\n";
 
 const HELP: &str = "\
@@ -78,7 +81,9 @@ impl Salvage {
                 opened => Some(opened?),
             },
         };
-        let (mut saved, format) = (Salvaged::default(), self.output.format());
+        let has_diverged =
+            matches!(esker_node::diverged::check(&*world.disk, &dir), Err(StartError::Diverged { .. }));
+        let (mut saved, format) = (Salvaged { has_diverged, ..Salvaged::default() }, self.output.format());
         let Some(Opened { engine, wal, storage, .. }) = opened else {
             let (mut shards, ends) = (repository.count_shards().await?, repository.coded_ends().await?);
             let rebuilt = Rebuilt::make(&settings, world, &dir, BTreeMap::new(), ends).await?;
@@ -135,11 +140,12 @@ struct Salvaged {
     /// What rebuilding a corrupt index found.
     recovery: Option<RecoveryReport>,
     backup: Option<Report>,
+    has_diverged: bool,
 }
 
 impl Salvaged {
     fn report(&self) -> esker_cli::Report {
-        let Salvaged { data, recovery, backup } = self;
+        let Salvaged { data, recovery, backup, has_diverged } = self;
         let mut text = String::new();
         text.extend(data.iter().map(|data| {
             format!("Copied {} of this node's {} of data.\n", bytes(data.new_bytes), bytes(data.bytes))
@@ -148,7 +154,7 @@ impl Salvaged {
         text.extend(backup.iter().map(ToString::to_string));
         let data = data.as_ref().map(|data| json!({ "bytes": data.bytes, "new_bytes": data.new_bytes }));
         esker_cli::Report::indented(
-            text + NEXT,
+            text + if *has_diverged { NEXT_IF_DIVERGED } else { NEXT },
             &json!({ "data": data, "recovery": recovery, "backup": backup }),
         )
     }

@@ -44,7 +44,8 @@ async fn the_node_with_the_forgotten_writes_stops_and_they_can_be_salvaged() {
     cluster.await_served(&bucket.name).await;
 
     let (repository, key) = (scratch_dir(), cluster.node(0).data_dir().join("identity.key"));
-    run(cluster.node(0).command(&["salvage"]).arg(repository.path())).success();
+    let advice = run(cluster.node(0).command(&["salvage"]).arg(repository.path())).success();
+    assert!(advice.contains("leave the other nodes running"), "{advice}");
     let mut spare = Cluster::stopped_alone(Options::nodes(0));
     let mut restore = spare.node(0).command(&["restore", "--accept-data-loss"]);
     run(restore.arg(repository.path()).arg("--identity-key").arg(key)).success();
