@@ -28,7 +28,7 @@ use crate::network::{
 };
 use crate::node::{Observer, are_two};
 use crate::proto;
-use crate::rows::GroupRows;
+use crate::rows::{GroupRows, TermBounds};
 use crate::snapshot::SnapshotData;
 use crate::types::{LogId, Peer, Snapshot, TypeConfig, Vote};
 
@@ -72,7 +72,8 @@ impl NetworkFactory {
             address: peer.address.clone(),
             link,
             heartbeat_at: None,
-            appends: 0,
+            turn: 0,
+            accepted: TermBounds::default(),
         }
     }
 }
@@ -104,8 +105,10 @@ pub(crate) struct PeerClient {
     link: Link,
     /// When the last heartbeat was sent.
     heartbeat_at: Option<Instant>,
-    /// Heartbeats and messages with entries so far.
-    appends: usize,
+    /// Counts heartbeats, which alone rotate through the older fingerprints.
+    turn: usize,
+    /// The fingerprints of the last message of replication that the peer accepted. They need not be sent again.
+    accepted: TermBounds,
 }
 
 impl PeerClient {
@@ -218,9 +221,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         }
         let time = &self.own.time;
         let last = rpc.entries.last().map(|entry| entry.log_id);
-        let bounds = self.own.rows.view().bounds.sample(rpc.prev_log_id, last, self.appends);
-        self.appends = self.appends.wrapping_add(1);
-        let mut message = convert::append_request(&rpc, &bounds);
+        let bounds = self.own.rows.view().bounds.sample(rpc.prev_log_id, last, self.turn);
+        let mut message = convert::append_request(&rpc, (bounds != self.accepted).then_some(&bounds));
         // openraft allows as much for entries as for a heartbeat. What they would tell of the time may be old on arrival.
         let timeout = match rpc.entries.is_empty() {
             true => {
@@ -241,6 +243,12 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         self.own.conditions.heard(NodeId(self.target), room);
         let reply = convert::read_append_reply(reply, &rpc).map_err(malformed)?;
         self.compare(&reply)?;
+        match self.link {
+            Link::Heartbeat => self.turn = self.turn.wrapping_add(1),
+            // Without a commit index, the peer compares nothing.
+            _ if reply.is_ok() && rpc.leader_commit.is_some() => self.accepted = bounds,
+            _ => {}
+        }
         Ok(reply)
     }
 

@@ -15,7 +15,7 @@ use crate::types::{Entry, LogId, TypeConfig, Vote};
 /// The message, without the sender's clock.
 pub(crate) fn append_request(
     request: &AppendEntriesRequest<TypeConfig>,
-    bounds: &TermBounds,
+    bounds: Option<&TermBounds>,
 ) -> proto::AppendRequest {
     proto::AppendRequest {
         vote: request.vote.encode(),
@@ -24,7 +24,7 @@ pub(crate) fn append_request(
         entries: request.entries.iter().map(Encoded::encode).collect(),
         clock_micros: 0,
         ahead_micros: 0,
-        term_bounds: bounds.encode(),
+        term_bounds: encode_option(bounds),
     }
 }
 
