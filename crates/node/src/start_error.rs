@@ -58,7 +58,7 @@ pub enum StartError {
     HalfRecovered(PathBuf),
     #[error(
         "{} says that this node has acknowledged writes that its cluster lacks: save them with `esker salvage`, and only then \
-         start it with --rejoin-as-new {node}",
+         start it with --rejoin-as-new {node} (with --disk: replace the disk)",
         .mark.display()
     )]
     Diverged { mark: PathBuf, node: NodeId },

@@ -31,8 +31,9 @@ use std::io;
 use std::sync::Arc;
 
 const BLOBS_PER_PAGE: usize = 1000;
-const NEXT_IF_DIVERGED: &str = "This node has writes that its cluster lacks, so leave the other nodes running. Restore this very \
-    backup to a spare server, with --backup and its name, --accept-data-loss and --identity-key, and copy the writes back from there.\n";
+const NEXT_IF_DIVERGED: &str = "This node has writes that its cluster lacks, so leave the other nodes running. Check this very \
+    backup, with `esker restore`, --check and --backup, before you restore it to a spare server. The steps are under \
+    \"After restoring a machine\" in docs/operations.md.\n";
 
 const NEXT: &str = "Salvage all other surviving nodes into the same repository. `esker restore` then says what is missing.\n";
 
