@@ -107,7 +107,7 @@ pub(crate) struct PeerClient {
     heartbeat_at: Option<Instant>,
     /// Counts heartbeats, which alone rotate through the older fingerprints.
     turn: usize,
-    /// The fingerprints of the last message of replication that the peer accepted. They need not be sent again.
+    /// The fingerprints of the last message of replication that the peer accepted. Only heartbeats repeat them.
     accepted: TermBounds,
 }
 
@@ -222,7 +222,9 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         let time = &self.own.time;
         let last = rpc.entries.last().map(|entry| entry.log_id);
         let bounds = self.own.rows.view().bounds.sample(rpc.prev_log_id, last, self.turn);
-        let mut message = convert::append_request(&rpc, (bounds != self.accepted).then_some(&bounds));
+        // After an error, the peer may have restarted with other data.
+        let is_new = bounds != std::mem::take(&mut self.accepted);
+        let mut message = convert::append_request(&rpc, is_new.then_some(&bounds));
         // openraft allows as much for entries as for a heartbeat. What they would tell of the time may be old on arrival.
         let timeout = match rpc.entries.is_empty() {
             true => {
@@ -245,8 +247,12 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         self.compare(&reply)?;
         match self.link {
             Link::Heartbeat => self.turn = self.turn.wrapping_add(1),
-            // Without a commit index, the peer compares nothing.
-            _ if reply.is_ok() && rpc.leader_commit.is_some() => self.accepted = bounds,
+            // A peer compares only what it has applied, so one that is catching up gets them again.
+            _ if rpc.leader_commit.is_some()
+                && reply.as_ref().is_ok_and(|upto| *upto >= rpc.leader_commit) =>
+            {
+                self.accepted = bounds;
+            }
             _ => {}
         }
         Ok(reply)
