@@ -6,6 +6,7 @@ use super::pull::{PullPlan, Pulled};
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::wake_up::WakeUp;
+use esker_env::Backoff;
 use esker_rpc::Loss;
 use esker_types::PlacementGroup;
 use std::collections::BTreeSet;
@@ -21,7 +22,8 @@ pub(super) async fn run(context: &TaskContext) {
     let mut wake_up = WakeUp::new(&context.views);
     let mut losses = context.losses.pending();
     let mut recovery = Recovery::default();
-    let mut retry = context.settings.retry;
+    let backoff = Backoff::doubling(context.settings.retry, context.settings.repair_retry);
+    let mut retries = 0;
     loop {
         let Some(view) = wake_up.view().filter(|view| view.group_count().is_some()) else {
             wake_up.changed().await;
@@ -38,12 +40,12 @@ pub(super) async fn run(context: &TaskContext) {
                     // More may have been lost by now.
                     Recovered::All if losses.borrow_and_update().is_some() => continue,
                     Recovered::All => {
-                        retry = context.settings.retry;
+                        retries = 0;
                         context.settings.audit_interval.min(LATE_WRITES)
                     }
                     Recovered::NotYet => {
-                        let pause = retry.min(context.settings.repair_retry);
-                        retry = pause * 2;
+                        let pause = backoff.pause(retries);
+                        retries = retries.saturating_add(1);
                         pause
                     }
                 }

@@ -4,6 +4,7 @@ use super::fetch::{FetchError, Fetched};
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::turns::Turns;
+use esker_env::Backoff;
 use esker_index::command::{CommandBody, Repaired};
 use esker_index::query::{FindUnheld, ListRepairs};
 use esker_rpc::{BlobInfo, STAT_MAX, StorageError};
@@ -20,7 +21,8 @@ const REPAIRS_AT_ONCE: usize = 8;
 /// Runs until it is dropped.
 pub(super) async fn run(context: &TaskContext) {
     let settings = &context.settings;
-    let (mut retry, mut turns, mut left) = (settings.retry, Turns::default(), BTreeMap::new());
+    let backoff = Backoff::doubling(settings.retry, settings.repair_retry);
+    let (mut retries, mut turns, mut left) = (0, Turns::default(), BTreeMap::new());
     let mut asks_all = false;
     loop {
         let mut is_interrupted = false;
@@ -38,8 +40,8 @@ pub(super) async fn run(context: &TaskContext) {
         let pending = left.values().sum::<u64>() + u64::from(is_interrupted);
         // Most obstacles are gone soon: a node that has just started knows no leader yet, and others may be starting
         // too. The pause grows so that a lasting obstacle is not hit every second.
-        let pause = if pending == 0 { settings.repair_interval } else { retry.min(settings.repair_retry) };
-        retry = if pending == 0 { settings.retry } else { pause * 2 };
+        let pause = if pending == 0 { settings.repair_interval } else { backoff.pause(retries) };
+        retries = if pending == 0 { 0 } else { retries.saturating_add(1) };
         // Rounds are rare while something is stuck, so other groups don't wait for their turns then.
         asks_all = is_interrupted || pause > settings.repair_interval;
         tokio::time::sleep(pause).await;
