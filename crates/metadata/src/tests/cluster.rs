@@ -221,8 +221,16 @@ async fn a_single_node_grows_to_three_and_survives_without_the_first() {
     clients[0].0.set_voters(GROUP, voters).await.unwrap();
 
     // A polite stop hands leadership over: the others do not wait for an election.
+    let allow_elections = |is_allowed| {
+        for client in &clients[1..] {
+            client.0.group(GROUP).unwrap().raft().runtime_config().elect(is_allowed);
+        }
+    };
+    allow_elections(false);
     nodes.remove(0).shutdown().await.unwrap();
-    assert!(matches!(clients[1].0.status(GROUP).unwrap().leader, Some(NodeId(2 | 3))));
+    let succeeded = clients[1].0.wait_for(GROUP, |status| matches!(status.leader, Some(NodeId(2 | 3))));
+    tokio::time::timeout(PATIENCE, succeeded).await.expect("a successor leads").unwrap();
+    allow_elections(true);
     clients[1].put(bucket, "after").await;
     assert_eq!(clients[2].versions(bucket).await, 2);
     for node in nodes {

@@ -103,6 +103,8 @@ async fn fail_over(machine: &Machine, mut meanwhile: impl FnMut()) {
     machine.disk.slow_syncs(Duration::from_millis(20));
     let second = AppendEntriesRequest { leader_commit: Some(id(2, 9)), ..entries(2, Some(id(1, 3)), 9) };
     let mut appended = Box::pin(append(&node, second));
+    // On a busy machine, the append can finish before the first timer is polled.
+    meanwhile();
     loop {
         tokio::select! {
             biased;
@@ -120,9 +122,10 @@ async fn fail_over(machine: &Machine, mut meanwhile: impl FnMut()) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_loses_power_right_after_a_failover_starts_again() {
-    let mut left = Vec::new();
-    // A busy machine gets to fewer cuts in one failover.
-    while left.len() < 20 {
+    let (mut left, mut failovers) = (Vec::new(), 0);
+    // A busy machine gets to fewer cuts in one failover. The first of each precedes the append, and doesn't count.
+    while left.len() < 20 + failovers {
+        failovers += 1;
         let machine = Machine::new();
         fail_over(&machine, || left.push(machine.cut(&SeededRandom::new(left.len() as u64)))).await;
     }

@@ -133,7 +133,7 @@ struct Forgotten {
 }
 
 /// Nobody stands for election by itself.
-async fn forget_the_last_write() -> Forgotten {
+async fn forget_the_last_write(restarted: fn(&mut Settings)) -> Forgotten {
     let mut cluster = Cluster::form_on(Machine::simulated, |_| ()).await;
     let bucket = cluster.client(0).create_bucket("alpha").await;
     let leader = cluster.leader().await;
@@ -146,7 +146,7 @@ async fn forget_the_last_write() -> Forgotten {
     cluster.kill(leader).await;
     cluster.kill(restored).await;
     cluster.restore(restored, backup);
-    cluster.adjust = patient;
+    cluster.adjust = restarted;
     for at in [leader, restored, away] {
         cluster.start(at).await;
         cluster.client(at).0.group(GROUP).unwrap().raft().runtime_config().elect(false);
@@ -163,7 +163,7 @@ async fn kill_all(mut cluster: Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_voter_elects_nobody_who_lacks_what_another_one_has() {
-    let Forgotten { cluster, bucket, leader, away, .. } = forget_the_last_write().await;
+    let Forgotten { cluster, bucket, leader, away, .. } = forget_the_last_write(patient).await;
     // sleep: a restarted follower honours its former leader's lease, whose end is no event
     tokio::time::sleep(Duration::from_millis(1_600)).await;
     cluster.client(away).0.group(GROUP).unwrap().raft().trigger().elect(true).await.unwrap();
@@ -178,7 +178,11 @@ async fn a_restored_voter_elects_nobody_who_lacks_what_another_one_has() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_voter_has_not_caught_up_with_a_leader_that_got_no_further_than_a_heartbeat() {
-    let Forgotten { cluster, leader, restored, away, .. } = forget_the_last_write().await;
+    // A voter waits a quarter of this for the others' answers, and the test needs no election.
+    let slow = |settings: &mut Settings| {
+        (settings.election_timeout_min, settings.election_timeout_max) = (PATIENCE, PATIENCE * 2);
+    };
+    let Forgotten { cluster, leader, restored, away, .. } = forget_the_last_write(slow).await;
     let ask = |from: usize| {
         let group = cluster.client(from).0.group(GROUP).unwrap();
         let address = cluster.addresses[restored].to_string();
