@@ -7,7 +7,11 @@ use crate::view::{self, Tone, badge};
 use esker_access::Action;
 use esker_gateway::BucketRights;
 use esker_s3::printable::printable;
+use esker_types::limits::KEY_BYTES_MAX;
 use maud::{Markup, Render, html};
+
+/// Enough for a time or a snapshot's name.
+const MOMENT_BYTES_MAX: usize = 64;
 
 /// With any of these there is something to do in a bucket's settings.
 const OF_SETTINGS: [Action; 10] = [
@@ -53,7 +57,7 @@ impl<'a> Frame<'a> {
                 @for (name, folder) in [self.bucket].into_iter().chain(names).zip(ancestors(prefix)) {
                     span aria-hidden="true" { "/" }
                     @if self.may.to_list(Action::ListBucket, folder) {
-                        a href=(Url::folder(self.bucket, folder).with_some("at", at)) { (printable(name)) }
+                        a href=(crumb_url(self.bucket, folder, at)) { (printable(name)) }
                     } @else { span { (printable(name)) } }
                 }
             }
@@ -103,11 +107,31 @@ pub(super) fn badges(traits: Traits) -> Markup {
     }
 }
 
-/// The top of the bucket, each folder on the way, and this one.
+/// `at` may come unchecked from the request, and every crumb repeats it.
+fn crumb_url(bucket: &str, folder: &str, at: Option<&str>) -> Url {
+    Url::folder(bucket, folder).with_some("at", at.filter(|at| at.len() <= MOMENT_BYTES_MAX))
+}
+
+/// The top of the bucket, each folder on the way, and this one. Their total length is quadratic in the prefix's, so they
+/// stop at the length of the longest key.
 fn ancestors(prefix: &str) -> impl Iterator<Item = &str> {
     let ends = prefix.split_inclusive('/').scan(0, |end, name| {
         *end += name.len();
         Some(*end)
     });
-    [0].into_iter().chain(ends).map(|end| &prefix[..end])
+    [0].into_iter().chain(ends.take_while(|end| *end <= KEY_BYTES_MAX)).map(|end| &prefix[..end])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_overlong_prefix_or_moment_does_not_inflate_the_crumbs() {
+        let long = "/".repeat(60_000);
+        assert_eq!(Vec::from_iter(ancestors("ü//b")), ["", "ü/", "ü//", "ü//b"]);
+        assert_eq!(ancestors(&long).map(str::len).max(), Some(KEY_BYTES_MAX));
+        assert_eq!(crumb_url("b", "", Some("nightly")).as_str(), "/ui/browse?bucket=b&at=nightly");
+        assert_eq!(crumb_url("b", "", Some(long.as_str())).as_str(), "/ui/browse?bucket=b");
+    }
 }
