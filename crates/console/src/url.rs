@@ -68,3 +68,21 @@ impl Render for Url {
 pub(crate) fn split_key(key: &str) -> (&str, &str) {
     key.split_at(key.rfind('/').map_or(0, |slash| slash + 1))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::Params;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn a_key_survives_its_address_and_adds_no_parameter(key in "(&do=x|%2F|[&=?#%+/. ]|.){0,12}") {
+            let uri: hyper::Uri = Url::of_key("object", "photos", &key).as_str().parse().expect("a URI");
+            let params = Params::parse(uri.query().unwrap_or_default(), b"").expect("a query");
+            prop_assert_eq!(uri.path(), "/ui/object");
+            prop_assert_eq!(params.text("key"), key.as_str());
+            prop_assert!(!params.has("do"));
+        }
+    }
+}

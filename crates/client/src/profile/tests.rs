@@ -159,3 +159,25 @@ fn an_unknown_or_incomplete_profile_never_falls_back_to_other_keys() {
         ("root=no", "", NO_KEYS),
     ]);
 }
+
+#[test]
+fn no_error_about_a_damaged_file_quotes_a_secret() {
+    let text = "[default]\nrole_arn = R\nsource_profile = keys\nendpoint_url = http://store\n\
+                [profile keys]\naws_access_key_id = K\naws_secret_access_key = c4n4ry\naws_session_token: c4n4ry\n";
+    let flags = Overrides::default();
+    let error = |config: String| {
+        let files = [config, String::new()];
+        let resolver = Resolver { flags: &flags, profile_flag: "--profile", files, environment: &|_| None };
+        resolver.find(Some(LOCAL)).err().map(|error| error.to_string())
+    };
+    assert_eq!(error(text.to_owned()), None);
+    for at in 0..text.len() {
+        // U+3000 is white space of several bytes.
+        for damage in ["", "\n", " ", "\u{3000}", "[", "]", "=", "#", "\"", "\0"] {
+            for rest in [&text[at..], &text[at + 1..], ""] {
+                let message = error([&text[..at], damage, rest].concat()).unwrap_or_default();
+                assert!(!message.contains("c4n4ry"), "{damage:?} at {at}: {message}");
+            }
+        }
+    }
+}

@@ -114,4 +114,23 @@ mod tests {
         let error = read_preface(&mut &b"esker/1 r"[..]).await.unwrap_err();
         assert!(matches!(error, PrefaceError::Io(_)));
     }
+
+    #[tokio::test]
+    async fn a_cut_or_flipped_opening_is_refused_unless_only_its_path_changed() {
+        let (disk, mut sent) = ("/srv/1", Vec::<u8>::new());
+        write_opening(&mut sent, Plane::Data, Some(disk)).await.unwrap();
+        assert_eq!(read_opening(&mut sent.as_slice()).await.unwrap(), (Plane::Data, Some(disk.to_owned())));
+        let path = PREFACE_BYTES + 2..sent.len() - PREFACE_BYTES;
+        for at in 0..sent.len() {
+            assert!(read_opening(&mut &sent[..at]).await.is_err(), "{at} bytes");
+            for bit in 0..8 {
+                let mut flipped = [sent.as_slice(), b"PRI".as_slice()].concat();
+                flipped[at] ^= 1 << bit;
+                let mut rest = flipped.as_slice();
+                let is_read = read_opening(&mut rest).await.is_ok();
+                assert_eq!(is_read, path.contains(&at), "bit {bit} of byte {at}");
+                assert!(!is_read || rest == b"PRI", "what follows belongs to HTTP/2");
+            }
+        }
+    }
 }

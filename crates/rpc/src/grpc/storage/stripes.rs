@@ -69,3 +69,40 @@ pub(super) fn read_outcome(outcome: proto::StripeOutcome) -> StripeOutcome {
         Kind::Failed | Kind::Unspecified => StripeOutcome::Failed(outcome.message),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::storage_contract::{blob, shard};
+    use esker_index::records::ShardRef;
+    use prost::Message as _;
+
+    #[test]
+    fn a_damaged_task_is_refused_or_fits_its_code() {
+        let code = Code::new(2, 1).unwrap();
+        let shards =
+            (1..=3).map(|number| ShardRef { node: NodeId(number), data: shard(number).data }).collect();
+        let sent = StripeTask {
+            blob: blob(1),
+            seen: StripeRecord { length: 1 << 20, code, digest: [7; 16], shards },
+            code,
+            nodes: vec![NodeId(1), NodeId(4), NodeId(5)],
+            replace: vec![1, 2],
+            purpose: StripePurpose::Move,
+        };
+        let read = |bytes: &[u8]| proto::StripeTask::decode(bytes).ok().and_then(read_task);
+        let bytes = task(sent.clone()).encode_to_vec();
+        assert_eq!(read(&bytes), Some(sent));
+        for at in 0..bytes.len() {
+            for byte in 0..=u8::MAX {
+                let mut damaged = bytes.clone();
+                damaged[at] = byte;
+                let Some(found) = read(&damaged) else { continue };
+                let width = found.code.width();
+                assert_eq!(found.nodes.len(), width, "{found:?}");
+                assert!(found.replace.iter().all(|number| usize::from(*number) < width), "{found:?}");
+                assert_eq!(read_task(task(found.clone())), Some(found));
+            }
+        }
+    }
+}
