@@ -16,7 +16,7 @@ mod tests;
 
 use crate::job::{LeaderJob, Pause};
 use esker_cluster::{ClusterView, Interrupted};
-use esker_index::clock::is_far_ahead;
+use esker_index::clock::is_future;
 use esker_index::query::{LifecycleBucket, ListLifecycleBuckets};
 use esker_rpc::Proposer;
 use esker_s3::lifecycle::{Calendar, LifecycleConfiguration};
@@ -90,7 +90,7 @@ impl Lifecycle {
         let rules =
             LifecycleConfiguration::from_stored(&bucket.rules).ok_or(Interrupted::UnexpectedAnswer)?;
         let next_walk = schedule::next_walk(&bucket, &rules, self.calendar);
-        let is_misdated = bucket.walk.as_ref().is_some_and(|walk| is_far_ahead(walk.began, now));
+        let is_misdated = bucket.walk.as_ref().is_some_and(|walk| is_future(walk.began, now));
         if !is_misdated && next_walk.is_none_or(|at| at > now) {
             return Ok(());
         }

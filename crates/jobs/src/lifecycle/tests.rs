@@ -391,10 +391,16 @@ async fn rules_count_the_time_that_a_store_runs_but_not_its_unconfirmed_downtime
 
 #[tokio::test]
 async fn a_store_in_the_future_applies_rules_by_the_clock_whenever_its_last_walk_was() {
-    let (mut world, year) = (World::new().await, Duration::from_secs(365 * 86_400));
+    for hours in [1, 365 * 24] {
+        expire_after_a_walk_in_the_future(Duration::from_secs(hours * 3_600)).await;
+    }
+}
+
+async fn expire_after_a_walk_in_the_future(lead: Duration) {
+    let mut world = World::new().await;
     world.configure(&configuration(&[0])).await;
     world.put("a", 0).await;
-    world.clock.advance(year);
+    world.clock.advance(lead);
     let query = ListLifecycleBuckets { after: None, limit: 1 };
     let LifecycleBucket { settings, sequence, versions, .. } =
         world.job.proposer.ask(GROUP, query).await.expect("it is answered")[0];
@@ -407,7 +413,7 @@ async fn a_store_in_the_future_applies_rules_by_the_clock_whenever_its_last_walk
         position: None,
     };
     world.run(PutLifecycleWalk { bucket: BUCKET, walk }).await;
-    world.clock.set_local_lag(year);
+    world.clock.set_local_lag(lead);
     for left in [1, 0] {
         world.work().await;
         assert_eq!(world.versions().await.len(), left);
