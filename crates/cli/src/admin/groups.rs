@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 const POLL: Duration = Duration::from_millis(250);
 /// How long new groups are awaited. Founding one takes about two seconds.
 const PATIENCE: Duration = Duration::from_secs(60);
-const WAITING: &str = "A group opens once all of its voters answer and no backup is running or was interrupted in the last ten minutes; esker admin groups shows when";
+const WAITING: &str = "A group opens once enough active nodes answer to be its voters, and no backup is running or was interrupted in the last ten minutes; esker admin groups shows when";
 
 #[derive(Args)]
 pub(super) struct GroupsArgs {

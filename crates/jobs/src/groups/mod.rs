@@ -74,10 +74,13 @@ impl LeaderJob for GroupUpkeep {
                     nodes.push(Candidate { id: *id, domain, is_up: !liveness.is_down() });
                 }
             }
+            let present = view.nodes().iter().filter(|(_, record)| record.takes_part());
+            let members = present.filter(|(_, record)| record.info.roles.has(NodeRole::Metadata)).count();
             let voters = usize::from(view.settings().voters.get());
             let mut groups = view.raft_groups().clone();
             for _ in 0..STEPS_MAX {
-                let Some(step) = Planner::new(&nodes, &groups, voters).next(processes.len()) else { break };
+                let planner = Planner::new(&nodes, members, &groups, voters);
+                let Some(step) = planner.next(processes.len()) else { break };
                 // A refusal means that the view is old.
                 if self.proposer.propose(GroupId::DIRECTORY, step.clone().into()).await?.is_err() {
                     break;

@@ -29,19 +29,22 @@ pub(super) struct Planner<'a> {
     nodes: BTreeMap<NodeId, &'a Candidate>,
     groups: &'a Groups,
     voters: usize,
+    /// How many metadata nodes the cluster has, including those that are draining, overdue or failed.
+    members: usize,
     /// How many groups each node should vote in, and lead.
     seats: BTreeMap<NodeId, usize>,
     leads: BTreeMap<NodeId, usize>,
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(nodes: &'a [Candidate], groups: &'a Groups, voters: usize) -> Planner<'a> {
+    pub(super) fn new(nodes: &'a [Candidate], members: usize, groups: &'a Groups, voters: usize) -> Self {
         let (mut seats, mut leads) = (BTreeMap::new(), BTreeMap::new());
         for (_, entry) in &groups.further {
             entry.wanted.iter().for_each(|node| *seats.entry(*node).or_default() += 1);
             entry.wanted.iter().take(1).for_each(|node| *leads.entry(*node).or_default() += 1);
         }
-        Planner { nodes: nodes.iter().map(|node| (node.id, node)).collect(), groups, voters, seats, leads }
+        let nodes = nodes.iter().map(|node| (node.id, node)).collect();
+        Planner { nodes, groups, voters, members, seats, leads }
     }
 
     /// The most urgent change, if any is needed and possible.
@@ -85,8 +88,8 @@ impl<'a> Planner<'a> {
     }
 
     /// As in group 0: an odd number, or both of two nodes.
-    fn size(&self) -> usize {
-        match self.nodes.len().min(self.voters) {
+    fn size(&self, nodes: usize) -> usize {
+        match nodes.min(self.voters) {
             even @ 3.. if even.is_multiple_of(2) => even - 1,
             size => size,
         }
@@ -117,7 +120,7 @@ impl<'a> Planner<'a> {
         let has_room = |node: &NodeId| self.seats_of(*node) < GroupEntry::PER_NODE_MAX;
         let mut wanted =
             vec![self.up().filter(has_room).min_by_key(|node| (self.leads_of(*node), self.seats_of(*node)))?];
-        while wanted.len() < self.size() {
+        while wanted.len() < self.size(self.members) {
             wanted.push(self.choose(&wanted).filter(has_room)?);
         }
         Some(GroupChange::Plan(wanted))
@@ -132,7 +135,7 @@ impl<'a> Planner<'a> {
         if !entry.is_open() {
             return (!entry.wanted.iter().all(stays)).then_some(GroupChange::Abandon);
         }
-        let size = self.size().max(entry.wanted.len()).min(self.voters);
+        let size = self.size(self.nodes.len()).max(entry.wanted.len()).min(self.voters);
         let (mut wanted, leaving): (Vec<NodeId>, Vec<NodeId>) = entry.wanted.iter().copied().partition(stays);
         while wanted.len() < size
             && let Some(node) = self.choose(&wanted)

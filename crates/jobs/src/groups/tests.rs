@@ -25,7 +25,8 @@ fn wanting(count: &str) -> Groups {
 fn settle(nodes: &[Candidate], groups: &mut Groups, voters: usize) -> usize {
     let mut moved = 0;
     for _ in 0..10_000 {
-        let Some(ChangeGroup { group, change, .. }) = Planner::new(nodes, groups, voters).next(nodes.len())
+        let Some(ChangeGroup { group, change, .. }) =
+            Planner::new(nodes, nodes.len(), groups, voters).next(nodes.len())
         else {
             return moved;
         };
@@ -57,6 +58,20 @@ fn spread(nodes: &[Candidate], groups: &Groups, places: usize) -> (usize, usize)
         |entry: &GroupEntry, node: &Candidate| entry.wanted.iter().take(places).any(|it| *it == node.id);
     let counts = nodes.iter().map(|node| groups.further.iter().filter(|(_, entry)| has(entry, node)).count());
     (counts.clone().min().unwrap(), counts.max().unwrap())
+}
+
+// scale 1
+#[test]
+fn draining_or_overdue_nodes_do_not_make_a_new_group_smaller() {
+    for (able, members, expected) in [(2, 4, None), (1, 3, None), (3, 4, Some(3)), (2, 2, Some(2))] {
+        let (nodes, groups) = (nodes(able, 4), wanting("2"));
+        let size =
+            Planner::new(&nodes, members, &groups, 3).next(nodes.len()).map(|step| match step.change {
+                GroupChange::Plan(wanted) => wanted.len(),
+                other => panic!("{other:?}"),
+            });
+        assert_eq!(size, expected, "{able} of {members}");
+    }
 }
 
 // scale 1, scale 3
