@@ -27,11 +27,11 @@ const ROUNDS_PER_FULL_SWEEP: u32 = 60;
 pub(super) async fn run(context: &TaskContext) {
     let (mut from_millis, mut round) = (0, 0);
     loop {
-        let too_young = context.proposer.now().millis().saturating_sub(context.orphan_age_ms());
         from_millis =
             context.local.take_oldest_arrival().map_or(from_millis, |oldest| oldest.min(from_millis));
         match context.delete_orphans(from_millis).await {
-            Ok(()) => {
+            Ok(judged_at) => {
+                let too_young = judged_at.millis().saturating_sub(context.orphan_age_ms());
                 round = (round + 1) % ROUNDS_PER_FULL_SWEEP;
                 from_millis = if round == 0 { 0 } else { too_young };
                 tokio::time::sleep(context.settings.orphan_age / 2).await;
@@ -49,18 +49,21 @@ impl TaskContext {
         u64::try_from(self.settings.orphan_age.as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Goes through this node's blobs whose names have this time or a later one.
-    async fn delete_orphans(&self, from_millis: u64) -> Result<(), Interrupted> {
+    /// Goes through this node's blobs whose names have this time or a later one. Returns the earliest time by which it judged
+    /// their age: the time can step back, since a starting node goes by its own clock until it hears a leader.
+    async fn delete_orphans(&self, from_millis: u64) -> Result<Timestamp, Interrupted> {
+        let mut judged_at = self.proposer.now();
         // Otherwise each would be condemned, which leaves a row for good.
         self.settle_own_deletions().await?;
         let earlier = |millis| BlobId { data: DataId::new(millis, GroupId::DIRECTORY, 0), chunk: 0 };
         let mut after = from_millis.checked_sub(1).map(earlier);
         loop {
             let page = self.local.list(None, after, BLOBS_PER_PAGE).await?;
+            judged_at = judged_at.min(self.proposer.now());
             self.delete_orphans_among(&page.blobs).await?;
             match page.next {
                 Some(next) => after = Some(next),
-                None => return Ok(()),
+                None => return Ok(judged_at),
             }
         }
     }
