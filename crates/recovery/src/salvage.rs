@@ -42,6 +42,9 @@ For a cluster that has lost most of its voters for good. Stop the surviving node
 settings and the same repository, and make a new cluster with `esker restore`. Use the repository of your regular \
 backups if you can: less has to be copied, and it may have data that no survivor has.
 
+For a node that stopped because its history contradicts the leader's, follow \"After restoring a machine\" in \
+docs/operations.md instead.
+
 Example:
   esker salvage /mnt/backups/esker --config /etc/esker/esker.toml";
 
