@@ -202,8 +202,7 @@ async fn two_accounts_meet_where_both_allow_it() {
     let world = world("ObjectWriter").await;
     world.put("/bucket/key", "x").send().await.expect(200);
     let reply = call(&world, "Action=CreateAccount&AccountName=shop", Some(&Keys::root())).await.expect(200);
-    let text = |name| reply.element(name).unwrap().to_owned();
-    let shop = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
+    let shop = reply.keys();
     let by_shop = |method, target: &str| world.request(method, target).signed_by(&shop);
 
     // Apart from one another.
@@ -217,7 +216,7 @@ async fn two_accounts_meet_where_both_allow_it() {
     // By a policy, and by a list.
     let policy = format!(
         r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow","Principal":{{"AWS":"{}"}},"Action":["s3:GetObject","s3:PutObject"],"Resource":"arn:aws:s3:::bucket/*"}}}}"#,
-        text("AccountId")
+        reply.element("AccountId").unwrap()
     );
     world.configure("/bucket?policy=", policy).send().await.expect(204);
     assert_eq!(by_shop("GET", "/bucket/key").send().await.expect(200).body, b"x");

@@ -25,9 +25,7 @@ async fn repeat_the_day(world: &World) {
 }
 
 async fn list_with(world: &World, issued: &Reply) -> u16 {
-    let text = |name| issued.element(name).unwrap().to_owned();
-    let keys = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
-    let mut request = world.get("/bucket").signed_by(&keys);
+    let mut request = world.get("/bucket").signed_by(&issued.keys());
     if let Some(token) = issued.element("SessionToken") {
         request = request.header("x-amz-security-token", token);
     }

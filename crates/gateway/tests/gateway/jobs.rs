@@ -192,8 +192,7 @@ async fn resuming_needs_the_permission_to_start_and_never_lends_another_key() {
 
     put_policy(&world, "anna", "Allow", "s3:*").await;
     let key = call(&world, "Action=CreateAccessKey&UserName=anna", Some(&root)).await.expect(200);
-    let text = |element| key.element(element).unwrap().to_owned();
-    let second = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
+    let second = key.keys();
     let form = format!("Action=DeleteAccessKey&UserName=anna&AccessKeyId={}", first.access_key);
     call(&world, &form, Some(&root)).await.expect(200);
     ask(&world, &second, "POST", &format!("resume&id={id}")).await.expect(200);

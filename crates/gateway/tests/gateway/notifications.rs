@@ -154,10 +154,9 @@ async fn a_bucket_policy_gives_strangers_no_target() {
     let world = with_queues().await;
     let created =
         call(&world, "Action=CreateAccount&AccountName=shop", Some(&Keys::root())).await.expect(200);
-    let text = |name| created.element(name).unwrap().to_owned();
-    let shop = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
+    let shop = created.keys();
     bucket_policy(&world, "Allow").await;
-    let own = format!("arn:aws:sqs:us-east-1:{}:jobs", text("AccountId"));
+    let own = format!("arn:aws:sqs:us-east-1:{}:jobs", created.element("AccountId").unwrap());
     for arn in [arn("jobs"), "arn:minio:sqs::jobs:webhook".to_owned(), own] {
         assert_eq!(
             set(&world, &shop, &rule("a", &arn, ""), true).await.error(),

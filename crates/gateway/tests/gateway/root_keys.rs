@@ -90,9 +90,10 @@ async fn sessions_of(world: &World, root: &Keys) -> Vec<Reply> {
 async fn expect_of(world: &World, sessions: &[Reply], status: u16) {
     world.objects.identities.look_now().await;
     for session in sessions {
-        let text = |name| session.element(name).unwrap().to_owned();
-        let keys = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
-        let request = world.get("/").signed_by(&keys).header("x-amz-security-token", text("SessionToken"));
+        let request = world
+            .get("/")
+            .signed_by(&session.keys())
+            .header("x-amz-security-token", session.element("SessionToken").unwrap());
         request.send().await.expect(status);
     }
 }

@@ -72,8 +72,7 @@ async fn an_acl_opens_a_snapshot_to_nobody_but_keeps_the_buckets_owner_out() {
     world.request("DELETE", "/bucket?publicAccessBlock=").send().await.expect(204);
     world.configure("/bucket?acl=", "").header("x-amz-acl", "public-read-write").send().await.expect(200);
     let reply = call(&world, "Action=CreateAccount&AccountName=shop", Some(&Keys::root())).await.expect(200);
-    let text = |name| reply.element(name).unwrap().to_owned();
-    let shop = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
+    let shop = reply.keys();
     // Each key is its ACL, with what the bucket's owner gets.
     let foreign = [("bucket-owner-full-control", 200), ("private", 403), ("public-read", 200)];
     for (acl, _) in foreign {

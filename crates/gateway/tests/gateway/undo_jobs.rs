@@ -86,9 +86,7 @@ async fn a_job_stops_with_its_creators_key_and_goes_on_with_a_new_one() {
     world.get("/bucket/a").send().await.expect(200);
 
     let key = call(&world, "Action=CreateAccessKey&UserName=anna", Some(&root)).await.expect(200);
-    let [access_key, secret_key] =
-        ["AccessKeyId", "SecretAccessKey"].map(|name| key.element(name).unwrap().to_owned());
-    act(&world, &Keys { access_key, secret_key }, "resume&id=1").await.expect(200);
+    act(&world, &key.keys(), "resume&id=1").await.expect(200);
     assert_eq!(stopped(&world, 1).await["deleted"], 1);
 }
 

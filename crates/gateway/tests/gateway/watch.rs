@@ -149,11 +149,9 @@ async fn a_watch_ends_with_its_temporary_key() {
     let world = world(|_| {}).await;
     let anna = limited_user(&world).await;
     let session = call(&world, "Action=GetSessionToken&DurationSeconds=900", Some(&anna)).await.expect(200);
-    let text = |name: &str| session.element(name).unwrap().to_owned();
-    let keys = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
     let signed = request(&world, "prefix=anna%2F")
-        .signed_by(&keys)
-        .header("x-amz-security-token", text("SessionToken"));
+        .signed_by(&session.keys())
+        .header("x-amz-security-token", session.element("SessionToken").unwrap());
     let mut watch = Watch::open(&world, signed).await;
     for (seconds, expected) in [(890, Some("anna/key")), (20, None)] {
         world.clock.advance(Duration::from_secs(seconds));

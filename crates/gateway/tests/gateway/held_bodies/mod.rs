@@ -7,7 +7,7 @@ mod table;
 use crate::bytes;
 use crate::permissions::operations_with_body;
 use crate::support::people::{account, call, put_document, put_policy, user};
-use crate::support::{FakeStorage, Keys, Reply, World};
+use crate::support::{FakeStorage, Keys, World};
 use esker_index::command::{CommandBody, DataCommand};
 use serde_json::json;
 use std::time::Duration;
@@ -92,7 +92,7 @@ impl Scene {
             Event::BucketTakenByAnotherAccount => {
                 let shop =
                     call(other, "Action=CreateAccount&AccountName=shop", Some(&root)).await.expect(200);
-                self.replace_bucket(other, &keys_in(&shop)).await;
+                self.replace_bucket(other, &shop.keys()).await;
             }
             Event::DenyInBucketPolicy => {
                 deny(other, "bucket", &json!({ "Action": "*" })).await;
@@ -127,11 +127,6 @@ async fn stop(world: &World) {
     world.objects.tasks.close();
     world.shutdown.cancel();
     world.objects.tasks.wait().await;
-}
-
-fn keys_in(reply: &Reply) -> Keys {
-    let text = |name| reply.element(name).unwrap().to_owned();
-    Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") }
 }
 
 /// Gives a bucket a policy that denies this to everybody.
@@ -218,7 +213,7 @@ async fn only_an_upload_outlasts_the_expiry_of_its_session_and_only_for_twelve_h
         let scene = Scene::new().await;
         let world = &scene.world;
         let session = call(world, "Action=GetSessionToken&DurationSeconds=900", Some(&scene.anna)).await;
-        let put = world.put(target, bytes(size)).signed_by(&keys_in(&session));
+        let put = world.put(target, bytes(size)).signed_by(&session.keys());
         let held = put.header("x-amz-security-token", session.element("SessionToken").unwrap()).hold().await;
         scene.cause(event).await;
         for _ in 0..hours {

@@ -58,6 +58,12 @@ impl Reply {
         self.text().split(&open).skip(1).map(|rest| rest.split(&close).next().unwrap()).collect()
     }
 
+    /// The keys that IAM or STS has issued.
+    pub fn keys(&self) -> Keys {
+        let text = |name| self.element(name).unwrap().to_owned();
+        Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") }
+    }
+
     /// The status and the error code.
     pub fn error(&self) -> (u16, &str) {
         (self.status, self.element("Code").unwrap_or(""))

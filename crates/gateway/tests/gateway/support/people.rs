@@ -30,9 +30,7 @@ pub async fn call(world: &World, form: &str, keys: Option<&Keys>) -> Reply {
 pub async fn user(world: &World, name: &str) -> Keys {
     let root = Keys::root();
     call(world, &format!("Action=CreateUser&UserName={name}"), Some(&root)).await.expect(200);
-    let key = call(world, &format!("Action=CreateAccessKey&UserName={name}"), Some(&root)).await.expect(200);
-    let text = |element| key.element(element).unwrap().to_owned();
-    Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") }
+    call(world, &format!("Action=CreateAccessKey&UserName={name}"), Some(&root)).await.expect(200).keys()
 }
 
 /// Gives a user the policy `p`, with one statement about everything.
