@@ -97,8 +97,7 @@ async fn conditions_know_the_request() {
 // access 22, 23; lock-lifecycle 9
 #[tokio::test]
 async fn tags_and_locks_have_permissions_of_their_own() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let create = world.put("/bucket", "").header("x-amz-bucket-object-lock-enabled", "true");
     create.send().await.expect(200);
     let deny = |action: &str, condition: &str| {

@@ -231,8 +231,7 @@ async fn two_accounts_meet_where_both_allow_it() {
 // access 35, 44
 #[tokio::test]
 async fn a_refusal_of_public_access_names_what_lifts_it() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let names = |reply: Reply, remedy: &str| assert!(reply.text().contains(remedy), "{}", reply.text());
     names(world.put("/bucket", "").header("x-amz-acl", "public-read").send().await, "--acls s3");
     world.bucket("bucket", None).await;

@@ -143,8 +143,7 @@ async fn waiting_changes_are_bounded_and_leave_room_for_other_calls() {
 // access 49
 #[tokio::test]
 async fn parameters_come_in_the_query_in_the_body_or_in_both() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let send = |method, query: &str, body: &str| {
         world.request(method, &format!("/?{query}")).body(body).to(Service::Iam)
     };

@@ -1,7 +1,7 @@
 //! Clocks that are set back revive no access.
 
 use crate::forms::Form;
-use crate::support::people::{call, put_document, put_policy, user};
+use crate::support::people::{call, put_document, user_with};
 use crate::support::{Keys, Reply, World};
 use esker_iam::ConsoleSession;
 use esker_index::command::AdjustTime;
@@ -11,8 +11,7 @@ use std::time::Duration;
 
 async fn with_user() -> (World, Keys) {
     let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
-    let anna = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "*").await;
+    let anna = user_with(&world, "anna", "*").await;
     (world, anna)
 }
 

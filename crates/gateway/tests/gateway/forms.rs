@@ -162,8 +162,7 @@ async fn a_user_who_was_just_added_elsewhere_can_send_one() {
     // So that the gateway has looked, and will not again within a second.
     world.get("/bucket").signed_by(&people::user(&world, "first").await).send().await.expect(403);
     let second = world.second().await;
-    let anna = people::user(&second, "anna").await;
-    people::put_policy(&second, "anna", "Allow", "s3:PutObject").await;
+    let anna = people::user_with(&second, "anna", "s3:PutObject").await;
     let form = Form { conditions: KEY, fields: vec![("key", "user/a")], file: b"x".to_vec() };
     form.send_signed(&world, &anna).await.expect(204);
 }

@@ -53,8 +53,7 @@ async fn a_read_ignores_what_http_says_to_ignore_and_a_harmless_repetition() {
 // lock-lifecycle 1
 #[tokio::test]
 async fn a_bucket_is_created_only_if_it_is_clear_whether_it_has_object_lock() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let (locked, plain) = ((200, ""), (404, "ObjectLockConfigurationNotFoundError"));
     let refused = (404, "NoSuchBucket");
     for (name, values, status, shown) in [

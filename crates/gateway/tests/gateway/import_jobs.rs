@@ -1,7 +1,7 @@
 //! The jobs that import a bucket or abandon it, against a source that misbehaves on cue.
 
 use crate::bytes;
-use crate::support::people::{put_policy, user};
+use crate::support::people::user_with;
 use crate::support::source::URL;
 use crate::support::world::NOW;
 use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
@@ -34,8 +34,7 @@ fn marker() -> SourceVersion {
 
 /// Its source has the object `a`, and suspended versioning.
 async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let etag = ETag::of_body(Md5::of(&bytes(SIZE))).to_string();
     let object = SourceVersion { size: SIZE as u64, etag, ..null_version(60) };
     world.source.contents().keys.insert("a".to_owned(), object);
@@ -226,12 +225,6 @@ async fn a_removal_whose_commit_fails_is_in_the_audit_log() {
         assert_done(import(&world, "copy", &["yes"]).await);
         assert_eq!(world.removals.take(), [("a".to_owned(), false)]);
     }
-}
-
-async fn user_with(world: &World, name: &str, action: &str) -> Keys {
-    let keys = user(world, name).await;
-    put_policy(world, name, "Allow", action).await;
-    keys
 }
 
 // import 2

@@ -47,8 +47,7 @@ fn json(reply: Reply) -> Value {
 impl Import {
     /// A filling bucket whose key `a` has two versions.
     async fn filling() -> Import {
-        let world = World::start().await;
-        world.metadata.raise_level();
+        let world = World::newest().await;
         let name = &BucketName::parse("bucket").unwrap();
         let origin = Some(Origin { source: "http://source/bucket".into(), created: hours_ago(48) });
         let beginnings = &Beginnings { origin, ..Beginnings::default() };

@@ -1,6 +1,6 @@
 //! `/_esker/Jobs`: who sees and steers which jobs, and what emptying a bucket leaves alone.
 
-use crate::support::people::{call, put_document, put_policy, user};
+use crate::support::people::{call, put_document, put_policy, user, user_with};
 use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
 use esker_index::command::{
     BatchChange, ChangeSnapshots, CommandBody, CreateBatchJob, Guard, PutVersioning, SetErasure,
@@ -52,8 +52,7 @@ async fn an_account_has_a_limited_number_of_unfinished_batch_jobs() {
         };
         world.objects.metadata.propose(GroupId::DIRECTORY, job.into(), None).await.unwrap();
     }
-    let anna = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "s3:*").await;
+    let anna = user_with(&world, "anna", "s3:*").await;
     let create_as = |keys: &Keys, token: &str| {
         let document = format!(
             "<CreateJobRequest><ClientRequestToken>{token}</ClientRequestToken><Priority>1</Priority>\
@@ -311,8 +310,7 @@ async fn seeing_the_status_is_not_enough_to_steer_coding_or_verify_stripes() {
     assert!(!listed(&world, &root, "").await.contains(&"coding".to_owned()));
     let on = SetErasure { mode: Some(ErasureMode::Code(Code::new(2, 1).unwrap())), ..SetErasure::default() };
     world.objects.metadata.propose(GroupId::DIRECTORY, on.into(), None).await.unwrap();
-    let anna = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "esker:GetStatus").await;
+    let anna = user_with(&world, "anna", "esker:GetStatus").await;
     assert_eq!(parsed(ask(&world, &root, "POST", "pause&id=coding").await)["state"], "paused");
     assert_eq!(parsed(ask(&world, &anna, "GET", "show&id=coding").await)["state"], "paused");
     ask(&world, &anna, "POST", "resume&id=coding").await.expect(403);
@@ -366,9 +364,7 @@ async fn verification_reports_a_version_without_a_manifest() {
 
 #[tokio::test]
 async fn no_job_starts_or_changes_with_a_parameter_that_would_be_ignored() {
-    let (world, root) = (World::start().await, Keys::root());
-    world.metadata.raise_level();
-    world.bucket("bucket", None).await;
+    let (world, root) = (World::with_bucket_at(FormatLevel::NEWEST, None).await, Keys::root());
     let kinds = "empty encrypt rewrap verify fork mirror-verify import-copy import-verify import-finish";
     let starts = kinds.split(' ').map(|kind| format!("start&kind={kind}"));
     for query in starts.chain(["pause", "resume", "cancel"].map(|action| format!("{action}&id=lifecycle"))) {
@@ -389,9 +385,7 @@ async fn no_job_starts_or_changes_with_a_parameter_that_would_be_ignored() {
 
 #[tokio::test]
 async fn what_is_wrong_or_too_new_is_refused() {
-    let (world, root) = (World::start().await, Keys::root());
-    world.metadata.raise_level_to(FormatLevel::Four);
-    world.bucket("bucket", None).await;
+    let (world, root) = (World::with_bucket_at(FormatLevel::Four, None).await, Keys::root());
     ask(&world, &root, "POST", "start&kind=empty&bucket=bucket").await.expect(501);
     assert!(listed(&world, &root, "").await.contains(&"lifecycle".to_owned()));
     world.metadata.raise_level();

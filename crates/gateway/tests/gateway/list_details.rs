@@ -1,7 +1,7 @@
 //! Lists with `metadata=true` show what the caller could read object by object (s3-rules 42).
 
 use crate::support::client::RequestBuilder;
-use crate::support::people::{account, put_policy, user};
+use crate::support::people::{account, user, user_with};
 use crate::support::{Keys, Reply, World};
 use esker_types::FormatLevel;
 
@@ -79,8 +79,7 @@ async fn a_denial_by_key_or_by_tag_hides_only_that_object() {
     colored(&world, "by-key", "red").send().await.expect(200);
     colored(&world, "by-tag", "green").header("x-amz-tagging", "secret=yes").send().await.expect(200);
     colored(&world, "open", "blue").header("x-amz-tagging", "secret=no").send().await.expect(200);
-    let anna = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "s3:*").await;
+    let anna = user_with(&world, "anna", "s3:*").await;
     let policy = r#"{"Version":"2012-10-17","Statement":[
         {"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/by-key"},
         {"Effect":"Deny","Principal":"*","Action":["s3:GetObject","s3:GetObjectTagging"],"Resource":"arn:aws:s3:::bucket/*",

@@ -9,8 +9,7 @@ const SOON: &str = "2026-01-02T04:04:05.000Z";
 const LATER: &str = "2026-01-03T04:04:05.000Z";
 
 async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let create = world.put("/bucket", "").header("x-amz-bucket-object-lock-enabled", "true");
     create.send().await.expect(200);
     world
@@ -70,8 +69,7 @@ async fn a_bucket_has_its_lock_for_good() {
 // lock-lifecycle 1
 #[tokio::test]
 async fn a_bucket_has_the_lock_that_its_creation_began_with_whoever_finishes_it() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let create =
         |name: &str, lock: &str| world.put(name, "").header("x-amz-bucket-object-lock-enabled", lock).send();
     for (name, locks, status, shown) in

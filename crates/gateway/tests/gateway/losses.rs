@@ -2,7 +2,7 @@
 
 use crate::bytes;
 use crate::support::World;
-use crate::support::people::{put_policy, user};
+use crate::support::people::user_with;
 use esker_index::command::{CommandBody, DataCommand, RecordLoss};
 use esker_index::records::LossState;
 use esker_rpc::StorageError;
@@ -75,8 +75,7 @@ async fn an_accepted_loss_explains_failed_reads_and_copies_and_hides_no_data() {
 #[tokio::test]
 async fn no_policy_lets_a_user_accept_a_loss() {
     let world = world_with(1).await;
-    let keys = user(&world, "admin").await;
-    put_policy(&world, "admin", "Allow", "*").await;
+    let keys = user_with(&world, "admin", "*").await;
     let request = world.request("POST", "/_esker/AcceptDataLoss?step=accept&blobs=1.0.5");
     let reply = request.signed_by(&keys).send().await;
     assert!(reply.status == 403 && reply.text().contains("Only the root account"), "{}", reply.text());

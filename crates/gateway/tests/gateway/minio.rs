@@ -36,8 +36,7 @@ async fn a_node_without_metadata_is_live() {
 // s3-rules 39, 40
 #[tokio::test]
 async fn a_bucket_called_minio_keeps_its_keys_and_fails_no_health_check() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let second = world.second().await;
     assert_eq!(second.get("/minio/admin/v3/info").send().await.error(), (501, "NotImplemented"));
     world.bucket("minio", None).await;

@@ -1,6 +1,6 @@
 //! Buckets as they were (undo 1 to 6), and taking changes back (undo 11 to 13).
 
-use crate::support::people::{put_policy, user};
+use crate::support::people::{put_policy, user_with};
 use crate::support::world::NOW;
 use crate::support::{Reply, World};
 use esker_types::FormatLevel;
@@ -132,8 +132,7 @@ async fn the_past_needs_the_permissions_of_older_versions() {
     let world = world().await;
     world.put("/bucket/a", "secret").send().await.expect(200);
     let at = now(&world).await;
-    let keys = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "s3:GetObject").await;
+    let keys = user_with(&world, "anna", "s3:GetObject").await;
     world.get("/bucket/a").signed_by(&keys).send().await.expect(200);
     let view = format!("/bucket--at-{at}/a");
     assert_eq!(world.get(&view).signed_by(&keys).send().await.error(), (403, "AccessDenied"));

@@ -37,8 +37,7 @@ async fn agree_on(world: &World, known: u64, secrets: &[(&str, Option<Timestamp>
 
 #[tokio::test]
 async fn the_cluster_s_root_keys_take_the_place_of_a_node_s_own() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let (accepted, unknown) = ((200, String::new()), (403, "InvalidAccessKeyId".to_owned()));
     assert_eq!(asked_by(&world, &Keys::root()).await, accepted);
     assert_eq!(asked_by(&world, &keys("one")).await, unknown);
@@ -60,8 +59,7 @@ async fn the_cluster_s_root_keys_take_the_place_of_a_node_s_own() {
 
 #[tokio::test]
 async fn replaced_keys_command_nothing_before_a_node_has_reached_its_cluster() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     agree_on(&world, 0, &[("new", None)]).await;
     world.metadata.cut_off();
     let restarted = world.second().await;
@@ -100,8 +98,7 @@ async fn expect_of(world: &World, sessions: &[Reply], status: u16) {
 
 #[tokio::test]
 async fn a_session_of_root_ends_with_the_pair_that_obtained_it() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     let of_own = sessions_of(&world, &Keys::root()).await;
     expect_of(&world, &of_own, 200).await;
 
@@ -123,8 +120,7 @@ async fn a_session_of_root_ends_with_the_pair_that_obtained_it() {
 
 #[tokio::test]
 async fn keys_that_are_set_again_after_they_ended_revive_no_session() {
-    let world = World::start().await;
-    world.metadata.raise_level();
+    let world = World::newest().await;
     agree_on(&world, 0, &[("first", None)]).await;
     let sessions = sessions_of(&world, &keys("first")).await;
     expect_of(&world, &sessions, 200).await;

@@ -1,6 +1,6 @@
 //! Built-in queues through the SQS API (changes 12, 13).
 
-use super::support::people::{account, put_document, put_policy, user};
+use super::support::people::{account, put_document, put_policy, user, user_with};
 use super::support::{FakeStorage, Keys, Reply, World};
 use bytes::Bytes;
 use esker_index::command::{ChangeQueue, QueueChange, TargetChange};
@@ -248,8 +248,7 @@ async fn a_long_poll_ends_with_a_commit_a_redelivery_or_its_time() {
 #[tokio::test]
 async fn a_long_poll_takes_nothing_after_its_permission_was_revoked() {
     let world = with_queue(World::start().await).await;
-    let anna = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "sqs:*").await;
+    let anna = user_with(&world, "anna", "sqs:*").await;
     let waiting = poll(&world, &anna).await;
     put_policy(&world, "anna", "Allow", "sqs:ListQueues").await;
     send(&world, &["a"]).await;

@@ -7,12 +7,6 @@ use esker_index::records::QueueAttributes;
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 
-async fn world() -> World {
-    let world = World::start().await;
-    world.metadata.raise_level();
-    world
-}
-
 /// A loopback port that refuses connections as long as the socket lives, and its address.
 fn closed_port() -> (TcpSocket, String) {
     let socket = TcpSocket::new_v4().unwrap();
@@ -40,7 +34,7 @@ async fn listed(world: &World) -> Value {
 // changes 11
 #[tokio::test]
 async fn every_action_needs_the_permission_to_manage_targets() {
-    let (world, (_port, address)) = (world().await, closed_port());
+    let (world, (_port, address)) = (World::newest().await, closed_port());
     let body = json!({ "url": format!("http://{address}/") });
     add(&world, "hook", body.clone()).await.expect(200);
     let anna = user(&world, "anna").await;
@@ -68,7 +62,7 @@ async fn every_action_needs_the_permission_to_manage_targets() {
 // changes 11
 #[tokio::test]
 async fn neither_a_secret_nor_a_webhooks_query_comes_back() {
-    let (world, (_port, address)) = (world().await, closed_port());
+    let (world, (_port, address)) = (World::newest().await, closed_port());
     let body = json!({ "url": format!("http://{address}/in?token=HIDDEN"), "secret": "bearer:HIDDEN" });
     let expected = json!({
         "name": "hook", "account": account(), "arn": format!("arn:aws:sqs:us-east-1:{}:hook", account()),
@@ -84,7 +78,7 @@ async fn neither_a_secret_nor_a_webhooks_query_comes_back() {
 
 #[tokio::test]
 async fn bad_targets_are_refused_without_quoting_their_secrets() {
-    let (world, (_port, address)) = (world().await, closed_port());
+    let (world, (_port, address)) = (World::newest().await, closed_port());
     let url = format!("http://{address}/");
     for (name, body) in [
         ("hook", json!({ "url": "" })),
@@ -112,7 +106,7 @@ async fn bad_targets_are_refused_without_quoting_their_secrets() {
 
 #[tokio::test]
 async fn a_target_is_replaced_only_on_request_and_a_queue_never() {
-    let (world, (_port, address)) = (world().await, closed_port());
+    let (world, (_port, address)) = (World::newest().await, closed_port());
     let body =
         |path: &str, replace: bool| json!({ "url": format!("http://{address}/{path}"), "replace": replace });
     add(&world, "hook&account=root", body("one", true)).await.expect(200);
@@ -133,7 +127,7 @@ async fn a_target_is_replaced_only_on_request_and_a_queue_never() {
 
 #[tokio::test]
 async fn a_removed_target_is_listed_as_missing_while_rules_name_it() {
-    let (world, (_port, address)) = (world().await, closed_port());
+    let (world, (_port, address)) = (World::newest().await, closed_port());
     world.bucket("photos", None).await;
     let added = parsed(add(&world, "hook", json!({ "url": format!("http://{address}/") })).await);
     let rules = format!(

@@ -1,6 +1,6 @@
 //! Undo jobs and their permissions (undo 13 to 15), history settings and the timeline.
 
-use crate::support::people::{call, put_document, put_policy, user};
+use crate::support::people::{call, put_document, put_policy, user, user_with};
 use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
 use esker_env::OsRandom;
 use esker_index::command::{CommandBody, SetUndoState, UndoCommand};
@@ -49,8 +49,7 @@ async fn start_paused(world: &World, keys: &Keys, batches: usize) {
 #[tokio::test]
 async fn each_batch_needs_the_permissions_that_the_creator_has_then() {
     let world = world(100..202).await;
-    let anna = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "s3:*").await;
+    let anna = user_with(&world, "anna", "s3:*").await;
     start_paused(&world, &anna, 1).await;
     put_policy(&world, "anna", "Allow", "s3:ListBucketVersions").await;
     act(&world, &Keys::root(), "resume&id=1").await.expect(200);
@@ -109,8 +108,7 @@ async fn a_user_who_may_list_one_folder_undoes_and_sees_only_that() {
 #[tokio::test]
 async fn only_a_user_who_may_change_something_under_the_prefix_starts_a_job() {
     let world = world(["anna/a", "ben/b"]).await;
-    let anna = user(&world, "anna").await;
-    put_policy(&world, "anna", "Allow", "s3:List*").await;
+    let anna = user_with(&world, "anna", "s3:List*").await;
     assert_eq!(act(&world, &anna, "start&to=1").await.error(), (403, "AccessDenied"));
     world.get("/bucket?esker-diff=&from=1").signed_by(&anna).send().await.expect(200);
     allow_deletes(&world, "anna", "anna/*").await;

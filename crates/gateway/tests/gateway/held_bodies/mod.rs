@@ -66,8 +66,7 @@ async fn create_bucket(world: &World, owner: &Keys) -> String {
 
 impl Scene {
     async fn new() -> Scene {
-        let world = World::start().await;
-        world.metadata.raise_level();
+        let world = World::newest().await;
         let version = create_bucket(&world, &Keys::root()).await;
         let anna = user(&world, "anna").await;
         // No wildcard includes the permission to mirror.

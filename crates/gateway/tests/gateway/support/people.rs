@@ -33,6 +33,13 @@ pub async fn user(world: &World, name: &str) -> Keys {
     call(world, &format!("Action=CreateAccessKey&UserName={name}"), Some(&root)).await.expect(200).keys()
 }
 
+/// A new user, who may do this to everything.
+pub async fn user_with(world: &World, name: &str, action: &str) -> Keys {
+    let keys = user(world, name).await;
+    put_policy(world, name, "Allow", action).await;
+    keys
+}
+
 /// Gives a user the policy `p`, with one statement about everything.
 pub async fn put_policy(world: &World, name: &str, effect: &str, action: &str) {
     let policy = format!(

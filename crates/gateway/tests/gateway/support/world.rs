@@ -82,6 +82,13 @@ impl World {
         World::with(FakeStorage::new(), |_| {}).await
     }
 
+    /// An empty store at the newest format level.
+    pub async fn newest() -> World {
+        let world = World::start().await;
+        world.metadata.raise_level();
+        world
+    }
+
     /// A store at the first format level with a [bucket](World::bucket) named `bucket`.
     pub async fn with_bucket(versioning: Option<&str>) -> World {
         let world = World::start().await;
