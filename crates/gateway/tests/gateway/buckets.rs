@@ -75,8 +75,7 @@ async fn only_an_empty_bucket_can_be_deleted_and_then_its_name_is_free() {
     world.request("DELETE", &format!("/bucket/key?versionId={id}")).send().await.expect(204);
 
     // s3-rules 31: an open upload does not block, and its data is not forgotten.
-    let upload = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
-    let upload = upload.element("UploadId").unwrap().to_owned();
+    let upload = world.begin_upload("key").await;
     world.put(&format!("/bucket/key?partNumber=1&uploadId={upload}"), bytes(10)).send().await.expect(200);
     delete().await.expect(204);
     assert_eq!(delete().await.error(), (404, "NoSuchBucket"));

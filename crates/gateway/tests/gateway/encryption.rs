@@ -3,7 +3,7 @@
 use crate::bytes;
 use crate::support::client::RequestBuilder;
 use crate::support::{FakeStorage, Keys, Reply, World};
-use crate::upload_steps::first_request_counts;
+use crate::upload_steps::{first_request_counts, one_part};
 use esker_env::{Clock as _, OsRandom, Random as _};
 use esker_iam::RingMark;
 use esker_index::command::{ChangeIdentities, Command};
@@ -355,8 +355,7 @@ async fn a_part_can_be_copied_out_of_an_encrypted_object() {
     let copied = Customer.source(Customer.read(copy)).send().await.expect(200);
     Customer.is_told(&copied);
     let etag = copied.element("ETag").unwrap();
-    let part = format!("<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>");
-    let document = format!("<CompleteMultipartUpload>{part}</CompleteMultipartUpload>");
+    let document = one_part(etag);
     world.request("POST", &format!("/bucket/key?uploadId={id}")).body(document).send().await.expect(200);
     world.reads_as(Customer, "/bucket/key", &body[65_519..=150_000]).await;
 }

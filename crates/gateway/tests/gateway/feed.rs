@@ -3,6 +3,7 @@
 use crate::forms::Form;
 use crate::support::people::{account, put_document, put_policy, user};
 use crate::support::{FakeStorage, Keys, Reply, World};
+use crate::upload_steps::one_part;
 use esker_client::api::feed::{Change, Feed, PageEnd};
 use esker_gateway::Settings;
 use esker_index::command::TrimFeed;
@@ -97,13 +98,9 @@ async fn every_change_names_its_event_and_its_request() {
         ("ObjectCreated:Post", form.send_signed(&world, &Keys::root()).await),
     ];
 
-    let upload = world.request("POST", "/bucket/parts?uploads=").send().await.expect(200);
-    let upload = format!("/bucket/parts?uploadId={}", upload.element("UploadId").unwrap());
+    let upload = format!("/bucket/parts?uploadId={}", world.begin_upload("parts").await);
     let part = world.put(&format!("{upload}&partNumber=1"), "x").send().await.expect(200);
-    let etag = part.header("etag").unwrap();
-    let parts = format!(
-        "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>"
-    );
+    let parts = one_part(part.header("etag").unwrap());
     let copy = || world.request("PUT", "/bucket/copy").header("x-amz-copy-source", "/bucket/key");
     let tags = "<Tagging><TagSet><Tag><Key>team</Key><Value>secret</Value></Tag></TagSet></Tagging>";
     let removal = format!("<Delete><Object><Key>key</Key><VersionId>{version}</VersionId></Object></Delete>");

@@ -5,11 +5,6 @@ use crate::support::{Reply, World};
 
 const PART: usize = 5 << 20;
 
-async fn create(world: &World, key: &str) -> String {
-    let reply = world.request("POST", &format!("/bucket/{key}?uploads=")).send().await.expect(200);
-    reply.element("UploadId").unwrap().to_owned()
-}
-
 async fn upload(world: &World, key: &str, id: &str, number: u16, body: Vec<u8>) -> String {
     let reply = world.put(&format!("/bucket/{key}?partNumber={number}&uploadId={id}"), body).send().await;
     reply.expect(200).header("etag").unwrap().to_owned()
@@ -30,7 +25,7 @@ async fn complete(world: &World, key: &str, id: &str, parts: &[(u16, &str)]) -> 
 #[tokio::test]
 async fn parts_become_one_object_and_a_replay_gets_the_same_reply() {
     let world = World::with_bucket(Some("Enabled")).await;
-    let id = create(&world, "key").await;
+    let id = world.begin_upload("key").await;
     let (first, last) = (bytes(PART), bytes(1000));
     upload(&world, "key", &id, 7, bytes(10)).await;
     // Out of order, and one replaced.
@@ -83,7 +78,7 @@ async fn parts_become_one_object_and_a_replay_gets_the_same_reply() {
 #[tokio::test]
 async fn a_failed_complete_says_why_and_leaves_the_upload() {
     let world = World::with_bucket(None).await;
-    let id = create(&world, "key").await;
+    let id = world.begin_upload("key").await;
     let a = upload(&world, "key", &id, 1, bytes(10)).await;
     let b = upload(&world, "key", &id, 2, bytes(20)).await;
     let (a, b) = (a.as_str(), b.as_str());
@@ -116,8 +111,8 @@ async fn a_failed_complete_says_why_and_leaves_the_upload() {
 #[tokio::test]
 async fn an_upload_that_is_not_there_is_404_whatever_is_asked_of_it() {
     let world = World::with_bucket(None).await;
-    let id = create(&world, "key").await;
-    let aborted = create(&world, "key").await;
+    let id = world.begin_upload("key").await;
+    let aborted = world.begin_upload("key").await;
     world.request("DELETE", &format!("/bucket/key?uploadId={aborted}")).send().await.expect(204);
     let etag = "\"00000000000000000000000000000000\"";
     for (key, id) in
@@ -161,7 +156,7 @@ async fn an_upload_with_a_chosen_checksum_requires_it_of_its_parts() {
 #[tokio::test]
 async fn parts_and_uploads_are_listed_in_pages() {
     let world = World::with_bucket(None).await;
-    let id = create(&world, "b").await;
+    let id = world.begin_upload("b").await;
     for number in [1, 5, 70] {
         upload(&world, "b", &id, number, bytes(10)).await;
     }
@@ -174,11 +169,11 @@ async fn parts_and_uploads_are_listed_in_pages() {
     let page = world.get(&format!("/bucket/b?part-number-marker=5&uploadId={id}")).send().await.expect(200);
     assert_eq!((page.elements("PartNumber"), page.element("IsTruncated")), (vec!["70"], Some("false")));
 
-    create(&world, "a/1").await;
-    create(&world, "a/2").await;
+    world.begin_upload("a/1").await;
+    world.begin_upload("a/2").await;
     // Uploads of a key are listed in the order of the milliseconds in which they were begun.
     world.clock.advance(std::time::Duration::from_millis(1));
-    let second = create(&world, "b").await;
+    let second = world.begin_upload("b").await;
     let page = world.get("/bucket?delimiter=%2F&max-uploads=2&uploads=").send().await.expect(200);
     assert_eq!((page.elements("UploadId"), page.element("NextKeyMarker")), (vec![id.as_str()], Some("b")));
     assert_eq!(page.element("NextUploadIdMarker"), Some(id.as_str()));
@@ -195,7 +190,7 @@ async fn a_part_can_be_copied_from_a_range_of_one_version() {
     let old = world.put("/bucket/source", body.clone()).send().await.expect(200);
     let old = old.header("x-amz-version-id").unwrap();
     world.put("/bucket/source", "newer").send().await.expect(200);
-    let id = create(&world, "key").await;
+    let id = world.begin_upload("key").await;
     let target = format!("/bucket/key?partNumber=1&uploadId={id}");
     let copy = |source: String| world.request("PUT", &target).header("x-amz-copy-source", source);
     let ranged =

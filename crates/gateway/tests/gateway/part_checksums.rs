@@ -15,12 +15,11 @@ const CRCS: [(&str, &str, &str); 3] = [
 /// Uploads one part and completes, with or without a checksum of either.
 async fn complete(world: &World, part: Option<(&str, &str)>, whole: Option<(&str, &str)>) -> Reply {
     let stated = |algorithm: &str| format!("x-amz-checksum-{algorithm}");
-    let created = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
-    let id = created.element("UploadId").unwrap();
+    let id = world.begin_upload("key").await;
     let put = world.put(&format!("/bucket/key?partNumber=1&uploadId={id}"), BODY);
     let put = part.into_iter().fold(put, |put, (name, value)| put.header(&stated(name), value));
     let put = put.send().await.expect(200);
-    finish(world, id, put.header("etag").unwrap(), whole).await
+    finish(world, &id, put.header("etag").unwrap(), whole).await
 }
 
 /// Completes an upload of one part, with or without a checksum of the whole.
@@ -66,15 +65,14 @@ async fn a_part_that_is_copied_has_every_checksum_that_combines() {
     let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
     world.put("/bucket/source", format!("ab{BODY}c")).send().await.expect(200);
     for (algorithm, right, wrong) in CRCS {
-        let created = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
-        let id = created.element("UploadId").unwrap();
+        let id = world.begin_upload("key").await;
         let copy = world.request("PUT", &format!("/bucket/key?partNumber=1&uploadId={id}"));
         let copy = copy.header("x-amz-copy-source", "bucket/source");
         let copied = copy.header("x-amz-copy-source-range", "bytes=2-10").send().await.expect(200);
         let etag = copied.element("ETag").unwrap();
-        let refused = finish(&world, id, etag, Some((algorithm, wrong))).await;
+        let refused = finish(&world, &id, etag, Some((algorithm, wrong))).await;
         assert_eq!(refused.error(), (400, "BadDigest"), "{algorithm}");
-        finish(&world, id, etag, Some((algorithm, right))).await.expect(200);
+        finish(&world, &id, etag, Some((algorithm, right))).await.expect(200);
     }
 }
 
@@ -82,16 +80,15 @@ async fn a_part_that_is_copied_has_every_checksum_that_combines() {
 #[tokio::test]
 async fn a_repeated_complete_is_held_to_what_was_stored() {
     let world = World::with_bucket_at(FormatLevel::NEWEST, None).await;
-    let created = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
-    let id = created.element("UploadId").unwrap();
+    let id = world.begin_upload("key").await;
     let put = world.put(&format!("/bucket/key?partNumber=1&uploadId={id}"), BODY).send().await.expect(200);
     let etag = put.header("etag").unwrap();
     // The first completes the upload. The object keeps only the last.
     for (algorithm, right, _) in CRCS {
-        finish(&world, id, etag, Some((algorithm, right))).await.expect(200);
+        finish(&world, &id, etag, Some((algorithm, right))).await.expect(200);
     }
     let (algorithm, right, wrong) = CRCS[2];
-    assert_eq!(finish(&world, id, etag, Some((algorithm, wrong))).await.error(), (400, "BadDigest"));
+    assert_eq!(finish(&world, &id, etag, Some((algorithm, wrong))).await.error(), (400, "BadDigest"));
     let with_part = |checksum: &str| {
         let part = format!(
             "<PartNumber>1</PartNumber><ETag>{etag}</ETag><ChecksumCRC64NVME>{checksum}</ChecksumCRC64NVME>"

@@ -35,8 +35,7 @@ async fn every_operation_notices_that_a_bucket_was_replaced_through_another_gate
     let (world, _) = recreated(None).await;
     world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
     let (world, second) = recreated(None).await;
-    let upload = second.request("POST", "/bucket/key?uploads=").send().await.expect(200);
-    let id = upload.element("UploadId").unwrap();
+    let id = second.begin_upload("key").await;
     world.put(&format!("/bucket/key?partNumber=1&uploadId={id}"), "x").send().await.expect(200);
     let (world, second) = recreated(None).await;
     second.put("/bucket/key", "x").send().await.expect(200);

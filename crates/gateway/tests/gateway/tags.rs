@@ -1,6 +1,7 @@
 //! Tags of objects, which belong to versions and make none (object-api 4–9).
 
 use crate::support::{Reply, World};
+use crate::upload_steps::one_part;
 use esker_types::FormatLevel;
 
 const ID: &str = "x-amz-version-id";
@@ -103,9 +104,7 @@ async fn copies_and_uploads_have_the_tags_that_were_asked_for() {
     let upload = upload.element("UploadId").unwrap().to_owned();
     let target = format!("/bucket/parts?uploadId={upload}");
     let part = world.put(&format!("{target}&partNumber=1"), "x").send().await.expect(200);
-    let part =
-        format!("<Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part>", part.header("etag").unwrap());
-    let complete = format!("<CompleteMultipartUpload>{part}</CompleteMultipartUpload>");
+    let complete = one_part(part.header("etag").unwrap());
     world.request("POST", &target).body(complete).send().await.expect(200);
     assert_eq!(tags("parts").await, "c=3;");
 }

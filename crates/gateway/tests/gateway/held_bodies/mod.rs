@@ -73,8 +73,7 @@ impl Scene {
         let allow = json!({ "Effect": "Allow", "Action": ["*", "esker:MirrorBucket"], "Resource": "*" });
         let policy = json!({ "Version": "2012-10-17", "Statement": [allow] });
         put_document(&world, "anna", policy).await;
-        let begun = world.request("POST", "/bucket/key?uploads").send().await.expect(200);
-        let upload = begun.element("UploadId").unwrap().to_owned();
+        let upload = world.begin_upload("key").await;
         world.put(&format!("/bucket/key?partNumber=1&uploadId={upload}"), "x").send().await.expect(200);
         let create = world.request("POST", "/v20180820/jobs").header("x-amz-account-id", account());
         let created = create.body(table::xml(table::JOB).replace("token", "first")).send().await.expect(200);

@@ -212,6 +212,12 @@ impl World {
         }
     }
 
+    /// Begins a multipart upload in `bucket`, and returns its id.
+    pub async fn begin_upload(&self, key: &str) -> String {
+        let reply = self.request("POST", &format!("/bucket/{key}?uploads=")).send().await.expect(200);
+        reply.element("UploadId").unwrap().to_owned()
+    }
+
     pub async fn versioning(&self, bucket: &str, status: &str) {
         let body = format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
         self.put(&format!("/{bucket}?versioning="), body).send().await.expect(200);
