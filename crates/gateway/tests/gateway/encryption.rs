@@ -7,11 +7,9 @@ use crate::upload_steps::{first_request_counts, one_part};
 use esker_env::{Clock as _, OsRandom, Random as _};
 use esker_iam::RingMark;
 use esker_index::command::{ChangeIdentities, Command};
-use esker_rpc::{Metadata as _, Proposal};
 use esker_seal::{CipherKey, KeyRing};
-use esker_types::{FormatLevel, GroupId, RequestId, VersionId};
+use esker_types::{FormatLevel, RequestId, VersionId};
 use std::sync::Arc;
-use std::time::Duration;
 
 const PART: usize = 5 << 20;
 const CUSTOMER_KEY: [u8; 32] = *b"01234567890123456789012345678901";
@@ -96,9 +94,7 @@ impl Encrypting {
         world.0.metadata.raise_level();
         let mut mark = RingMark::default();
         mark.register("a", &ring().fingerprints().collect::<Vec<_>>()).unwrap();
-        let body = ChangeIdentities { known: 0, changes: vec![mark.row()] }.into();
-        let proposal = Proposal::new(body, Duration::from_secs(9), &*world.0.clock, &OsRandom);
-        world.0.metadata.propose(GroupId::DIRECTORY, proposal).await.unwrap().unwrap();
+        world.0.metadata.apply(ChangeIdentities { known: 0, changes: vec![mark.row()] });
         world.bucket("bucket").await;
         world
     }

@@ -5,8 +5,7 @@ use super::support::{Keys, Reply, World};
 use esker_env::Clock as _;
 use esker_iam::{IdentityKey, RootKey, RootKeys};
 use esker_index::command::ChangeIdentities;
-use esker_rpc::{Metadata as _, Proposal};
-use esker_types::{FormatLevel, GroupId, RequestId, Timestamp};
+use esker_types::{FormatLevel, Timestamp};
 
 fn keys(secret_key: &str) -> Keys {
     Keys { access_key: "admin".to_owned(), secret_key: secret_key.to_owned() }
@@ -28,11 +27,7 @@ async fn agree_on(world: &World, known: u64, secrets: &[(&str, Option<Timestamp>
         until.iter().for_each(|until| pair.end(*until));
         pair
     });
-    let change = ChangeIdentities { known, changes: vec![RootKeys::new(pairs.collect()).row()] };
-    let request = RequestId::from_bytes([u8::try_from(known).unwrap() + 1; 16]);
-    let deadline = world.clock.now().plus_millis(1_000);
-    let proposal = Proposal { request, deadline, body: change.into() };
-    world.metadata.propose(GroupId::DIRECTORY, proposal).await.unwrap().unwrap();
+    world.metadata.apply(ChangeIdentities { known, changes: vec![RootKeys::new(pairs.collect()).row()] });
 }
 
 #[tokio::test]

@@ -2,10 +2,8 @@
 
 use crate::support::people::{call, put_document, put_policy, user, user_with};
 use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
-use esker_env::OsRandom;
 use esker_index::command::{CommandBody, SetUndoState, UndoCommand};
 use esker_index::records::UndoState;
-use esker_rpc::{Metadata as _, Proposal};
 use esker_types::FormatLevel;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -193,13 +191,11 @@ async fn another_gateway_takes_over_a_job_that_stands_still() {
     first.shutdown.cancel();
     first.running.await.unwrap();
     // As if the first one had resumed it, and died.
-    let Some((group, CommandBody::Undo(UndoCommand::SetUndoState(pause)))) = second.metadata.applied().pop()
+    let Some((_, CommandBody::Undo(UndoCommand::SetUndoState(pause)))) = second.metadata.applied().pop()
     else {
         panic!("it was not paused")
     };
-    let resume = SetUndoState { state: UndoState::Running, revision: None, ..pause };
-    let resume = Proposal::new(resume.into(), Duration::from_secs(10), &*second.clock, &OsRandom);
-    second.metadata.propose(group, resume).await.unwrap().unwrap();
+    second.metadata.apply(SetUndoState { state: UndoState::Running, revision: None, ..pause });
     assert_eq!(stopped(&second, 1).await["deleted"], 1);
 }
 
