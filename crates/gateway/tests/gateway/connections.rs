@@ -2,9 +2,8 @@
 
 use crate::bytes;
 use crate::support::client::{Connection, RequestBuilder};
-use crate::support::{FakeStorage, World};
+use crate::support::{FakeStorage, World, is_discard};
 use crate::upload_steps::one_part;
-use esker_index::command::{CommandBody, DataCommand};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::time::Duration;
@@ -51,8 +50,7 @@ async fn what_outlives_the_drain_is_cut_off_and_leaves_nothing_behind() {
     world.running.await.unwrap();
     assert!(stuck.reply(false).await.is_none());
     assert!(world.storage.blobs().is_empty());
-    let discards = |body: &CommandBody| matches!(body, CommandBody::Data(DataCommand::Discard(_)));
-    assert!(world.metadata.applied().iter().any(|(_, body)| discards(body)), "before the gateway ended");
+    assert!(world.metadata.applied().iter().any(|(_, body)| is_discard(body)), "before the gateway ended");
 }
 
 #[tokio::test]

@@ -1,14 +1,12 @@
 //! DeleteObjects (s3-rules 19, 20).
 
 use crate::support::{Reply, World};
-use esker_s3::checksum::{ChecksumState, to_text};
-use esker_types::{ChecksumAlgorithm, FormatLevel};
+use esker_types::FormatLevel;
 
 async fn delete(world: &World, entries: &str) -> Reply {
     let body = format!("<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{entries}</Delete>");
     // As boto3 does: a checksum and no Content-MD5.
-    let checksum = to_text(&ChecksumState::of(ChecksumAlgorithm::Crc32, body.as_bytes()));
-    world.request("POST", "/bucket?delete=").body(body).header("x-amz-checksum-crc32", checksum).send().await
+    world.checked("POST", "/bucket?delete=", body).send().await
 }
 
 fn entry(key: &str) -> String {

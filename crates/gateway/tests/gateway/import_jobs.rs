@@ -1,6 +1,7 @@
 //! The jobs that import a bucket or abandon it, against a source that misbehaves on cue.
 
 use crate::bytes;
+use crate::jobs::ask;
 use crate::support::people::user_with;
 use crate::support::source::URL;
 use crate::support::world::NOW;
@@ -41,11 +42,6 @@ async fn world() -> World {
     world.source.contents().body = bytes(SIZE).into();
     world.source.contents().documents.insert(Configuration::Versioning, SUSPENDED);
     world
-}
-
-async fn ask(world: &World, keys: &Keys, method: &'static str, query: &str) -> Reply {
-    let target = format!("/_esker/Jobs?action={}", query.replace(':', "%3A"));
-    world.request(method, &target).signed_by(keys).send().await
 }
 
 fn id_of(reply: Reply) -> String {

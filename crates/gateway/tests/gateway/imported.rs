@@ -1,7 +1,7 @@
 //! Imported buckets as clients see them (import 2, 15 to 17, 34, 35). The tests fill them with the index's commands.
 
 use crate::support::world::NOW;
-use crate::support::{Reply, World};
+use crate::support::{Reply, World, parsed};
 use bytes::Bytes;
 use esker_index::command::{
     Attachments, CommandBody, CreateUpload, FinishFilling, Guard, NewData, NewObject, Origin, PutPart,
@@ -12,7 +12,6 @@ use esker_objects::route::Route;
 use esker_s3::encoding::encode;
 use esker_s3::times::format_amz_date;
 use esker_types::{BucketName, ETag, ObjectKey, Timestamp, UploadId, VersionId, VersioningState};
-use serde_json::Value;
 
 const FOREIGN: &str = "3/L4+kq&<t=";
 const IN_XML: &str = "3/L4+kq&amp;&lt;t=";
@@ -38,10 +37,6 @@ fn object(body: &'static str) -> VersionContent {
     let etag = if body == "old" { "\"0x8DB\"" } else { OPAQUE };
     let (etag, data) = (ETag::parse_any(etag).unwrap(), NewData::Inline(Bytes::from(body)));
     VersionContent::Object(NewObject { size: body.len() as u64, etag, checksum: None, headers: vec![], data })
-}
-
-fn json(reply: Reply) -> Value {
-    serde_json::from_slice(&reply.expect(200).body).unwrap()
 }
 
 impl Import {
@@ -242,27 +237,27 @@ async fn the_imported_past_is_marked_and_takes_only_an_incomplete_undo() {
     world.put("/bucket/b", "b").send().await.expect(200);
     let then = world.get(&format!("/bucket--at-{}/a", moment(7))).send().await.expect(200);
     assert_eq!((then.text(), then.header("x-esker-past")), ("old", Some("imported")));
-    let history = json(world.get(&format!("/bucket?esker-history=&key=a&version={UUID}")).send().await);
+    let history = parsed(world.get(&format!("/bucket?esker-history=&key=a&version={UUID}")).send().await);
     assert_eq!(history["versionSequence"], hours_ago(5).0);
     let later = world.get(&format!("/bucket--at-{}/a", history["boundary"])).send().await.expect(200);
     assert_eq!((later.text(), later.header("x-esker-past")), ("new", None));
 
-    let timeline = json(world.get("/bucket?esker-timeline=").send().await);
+    let timeline = parsed(world.get("/bucket?esker-timeline=").send().await);
     let changes = timeline["steps"].as_array().unwrap().iter().map(|step| step["changes"].as_u64().unwrap());
     assert_eq!(changes.sum::<u64>(), 3);
 
-    let diff = json(world.get(&format!("/bucket?esker-diff=&from={}", moment(7))).send().await);
+    let diff = parsed(world.get(&format!("/bucket?esker-diff=&from={}", moment(7))).send().await);
     assert_eq!((diff["imported"].as_bool(), diff["differences"].as_array().unwrap().len()), (Some(true), 2));
     let start = format!("/bucket?esker-jobs=&action=start&to={}", moment(7));
     for target in [start.clone(), format!("/bucket?esker-undo=&to={}", moment(7))] {
         assert_eq!(world.request("POST", &target).send().await.error(), (400, "InvalidRequest"));
     }
     let plan =
-        json(world.get(&format!("/bucket?esker-diff=&incomplete=true&from={}", moment(7))).send().await);
+        parsed(world.get(&format!("/bucket?esker-diff=&incomplete=true&from={}", moment(7))).send().await);
     let [difference] = &plan["differences"].as_array().unwrap()[..] else { panic!("{plan}") };
     assert_eq!(difference["before"]["versionId"], FOREIGN);
     assert_eq!(
-        json(world.request("POST", &format!("{start}&incomplete=true")).send().await)["incomplete"],
+        parsed(world.request("POST", &format!("{start}&incomplete=true")).send().await)["incomplete"],
         true
     );
 }

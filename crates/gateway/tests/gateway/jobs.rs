@@ -25,7 +25,7 @@ async fn world(versioning: Option<&str>, keys: &[&str]) -> World {
     world
 }
 
-async fn ask(world: &World, keys: &Keys, method: &'static str, query: &str) -> Reply {
+pub async fn ask(world: &World, keys: &Keys, method: &'static str, query: &str) -> Reply {
     let target = format!("/_esker/Jobs?action={}", query.replace(':', "%3A").replace('/', "%2F"));
     world.request(method, &target).signed_by(keys).send().await
 }

@@ -1,15 +1,11 @@
 //! Commands whose outcome is late, lost or negative.
 
 use crate::bytes;
-use crate::support::{FakeStorage, Fault, World};
-use esker_index::command::{CommandBody, DataCommand, ObjectCommand};
+use crate::support::{FakeStorage, Fault, World, is_discard};
+use esker_index::command::{CommandBody, ObjectCommand};
 
 fn is_put(body: &CommandBody) -> bool {
     matches!(body, CommandBody::Object(ObjectCommand::PutObject(_)))
-}
-
-fn is_discard(body: &CommandBody) -> bool {
-    matches!(body, CommandBody::Data(DataCommand::Discard(_)))
 }
 
 #[tokio::test]

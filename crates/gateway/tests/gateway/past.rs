@@ -1,16 +1,11 @@
 //! Buckets as they were (undo 1 to 6), and taking changes back (undo 11 to 13).
 
+use crate::support::World;
 use crate::support::people::{put_policy, user_with};
 use crate::support::world::NOW;
-use crate::support::{Reply, World};
+use crate::versions::id;
 use esker_types::FormatLevel;
 use std::time::Duration;
-
-const ID: &str = "x-amz-version-id";
-
-fn id(reply: &Reply) -> String {
-    reply.header(ID).unwrap().to_owned()
-}
 
 /// A group that keeps pasts, and a bucket that keeps versions.
 async fn world() -> World {

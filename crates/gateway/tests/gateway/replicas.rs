@@ -1,9 +1,9 @@
 //! What the gateway does with storage nodes that are late, away, or have left a blob's placement.
 
 use crate::bytes;
-use crate::support::World;
+use crate::support::{World, is_discard};
 use esker_index::command::{
-    CommandBody, DataCommand, NewData, ObjectCommand, PutObject, PutPart, StoredData, UploadCommand,
+    CommandBody, NewData, ObjectCommand, PutObject, PutPart, StoredData, UploadCommand,
 };
 use esker_rpc::StorageError;
 use esker_types::PlacementEpoch;
@@ -80,8 +80,7 @@ async fn what_cannot_be_stored_now_is_503_leaves_nothing_behind_and_may_be_sent_
         world.storage.refuse(Some(error));
         let refused = world.put("/bucket/key", bytes(SIZE)).send().await;
         assert_eq!(refused.error(), (503, "ServiceUnavailable"));
-        let given_up = |body: &CommandBody| matches!(body, CommandBody::Data(DataCommand::Discard(_)));
-        world.metadata.until(given_up).await;
+        world.metadata.until(is_discard).await;
         assert_eq!(world.get("/bucket/key").send().await.status, 404);
         world.storage.refuse(None);
         world.put("/bucket/key", bytes(SIZE)).send().await.expect(200);

@@ -1,8 +1,7 @@
 //! Slow requests are told, and slow clients are not.
 
 use crate::bytes;
-use crate::support::{FakeStorage, World};
-use esker_index::command::{CommandBody, DataCommand};
+use crate::support::{FakeStorage, World, is_discard};
 use esker_rpc::testing::Log;
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,7 +88,7 @@ async fn a_client_that_gives_up_leaves_word_of_what_it_waited_for() {
     world.clock.advance(LIMIT * 2);
     put.abort();
     // The gateway has noticed when it gives up what it stored.
-    world.metadata.until(|body| matches!(body, CommandBody::Data(DataCommand::Discard(_)))).await;
+    world.metadata.until(is_discard).await;
     let slow = log.lines_with(SLOW);
     assert!(slow.len() == 1 && slow[0].contains("the client went away"), "{slow:?}");
     assert!(slow[0].contains("store=6.0"), "{slow:?}");

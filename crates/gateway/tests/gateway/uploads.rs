@@ -1,7 +1,7 @@
 //! Bodies on their way in: digests, framing, back-pressure, and uploads that stop half-way.
 
 use crate::bytes;
-use crate::support::{FakeStorage, World};
+use crate::support::{FakeStorage, World, is_discard};
 use esker_index::command::{CommandBody, DataCommand, Discard, ObjectCommand};
 use esker_rpc::StorageError;
 use esker_types::FormatLevel;
@@ -63,7 +63,7 @@ async fn a_client_that_disconnects_in_mid_upload_leaves_nothing_behind() {
     // Past the first chunk, so that a whole blob is durable when the rest never comes.
     connection.write(&bytes(12 << 20)).await;
     drop(connection);
-    world.metadata.until(|body| matches!(body, CommandBody::Data(DataCommand::Discard(_)))).await;
+    world.metadata.until(is_discard).await;
     assert_every_blob_is_discarded(&world).await;
     assert_eq!(world.storage.blobs().len(), 1, "the blob that was cut off does not exist");
     assert_eq!(world.get("/bucket/key").send().await.error(), (404, "NoSuchKey"));

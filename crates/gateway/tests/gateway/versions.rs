@@ -5,7 +5,7 @@ use crate::support::{Reply, World};
 const ID: &str = "x-amz-version-id";
 const MARKER: &str = "x-amz-delete-marker";
 
-fn id(reply: &Reply) -> String {
+pub fn id(reply: &Reply) -> String {
     reply.header(ID).unwrap().to_owned()
 }
 

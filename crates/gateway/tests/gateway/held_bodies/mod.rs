@@ -7,8 +7,7 @@ mod table;
 use crate::bytes;
 use crate::permissions::operations_with_body;
 use crate::support::people::{account, call, put_document, put_policy, user};
-use crate::support::{FakeStorage, Keys, World};
-use esker_index::command::{CommandBody, DataCommand};
+use crate::support::{FakeStorage, Keys, World, is_discard};
 use serde_json::json;
 use std::time::Duration;
 use table::{ROWS, Row, Scope};
@@ -135,10 +134,6 @@ async fn deny(world: &World, bucket: &str, what: &serde_json::Value) {
     statement["Resource"] = json!([format!("arn:aws:s3:::{bucket}"), format!("arn:aws:s3:::{bucket}/*")]);
     let policy = json!({ "Version": "2012-10-17", "Statement": [statement] });
     world.put(&format!("/{bucket}?policy"), policy.to_string()).send().await.expect(204);
-}
-
-fn is_discard(command: &CommandBody) -> bool {
-    matches!(command, CommandBody::Data(DataCommand::Discard(_)))
 }
 
 /// Returns what went wrong.

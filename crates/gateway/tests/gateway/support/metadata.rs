@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use esker_env::Clock;
 use esker_index::command::{
-    AssignBucket, ChangeGroup, CommandBody, GroupChange, GroupChoice, RaiseLevel, RegisterNode,
+    AssignBucket, ChangeGroup, CommandBody, DataCommand, GroupChange, GroupChoice, RaiseLevel, RegisterNode,
 };
 use esker_index::keys;
 use esker_index::outcome::Outcome;
@@ -40,6 +40,11 @@ impl Fault {
             Fault::Lost => testing::Fault::Refuse(MetadataError::Unknown(why)),
         }
     }
+}
+
+/// Whether a command gives up data that was stored.
+pub fn is_discard(body: &CommandBody) -> bool {
+    matches!(body, CommandBody::Data(DataCommand::Discard(_)))
 }
 
 pub struct FakeMetadata {

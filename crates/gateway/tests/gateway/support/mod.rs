@@ -8,6 +8,6 @@ pub mod storage;
 pub mod world;
 
 pub use client::{Keys, Reply, parsed};
-pub use metadata::{FakeMetadata, Fault};
+pub use metadata::{FakeMetadata, Fault, is_discard};
 pub use storage::FakeStorage;
 pub use world::{World, ask_until};
