@@ -6,15 +6,14 @@ use crate::support::people::user_with;
 use crate::support::source::URL;
 use crate::support::world::NOW;
 use crate::support::{Fault, Keys, Reply, World, ask_until, parsed};
+use crate::without_request::{entry_of, master_key};
 use esker_client::source::{Configuration, NULL_ID, SourceEncryption, SourceVersion};
 use esker_index::command::{AdjustTime, CommandBody, FinishFilling, Guard, RecordLoss};
 use esker_index::query::ListJobs;
 use esker_index::records::{JobState, LossState};
-use esker_objects::key_ring::MasterKey;
 use esker_objects::route::BucketRef;
 use esker_s3::ErrorCode;
 use esker_s3::md5::Md5;
-use esker_seal::{CipherKey, EncryptionMode};
 use esker_types::{BucketName, ETag, GroupId, ObjectKey, Retention, RetentionMode, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -296,21 +295,8 @@ async fn an_imported_version_is_encrypted_only_if_intact_whether_or_not_its_etag
         let (bucket, key) = (BucketName::parse("bucket").unwrap(), ObjectKey::parse("a").unwrap());
         let objects = &world.objects;
         let route = objects.fresh_route(&bucket).await.unwrap();
-        let entry = objects
-            .attached(&BucketRef::by_name(&bucket), &key, None)
-            .await
-            .unwrap()
-            .unwrap()
-            .1
-            .found
-            .unwrap();
-        let master = MasterKey {
-            key: CipherKey::new([1; 32]),
-            mode: EncryptionMode::Managed,
-            name: "first".to_owned(),
-            context: String::new(),
-            bucket_key: false,
-        };
+        let entry = entry_of(&world, &bucket, &key).await;
+        let master = master_key();
         let encrypt = || objects.encrypt_version(&bucket, route, &entry, &master, &std::convert::identity);
         let (blob, _) = world.storage.blobs()[0];
         let flip_a_bit = || world.storage.change(blob, |bytes| bytes[7] ^= 1);

@@ -3,7 +3,7 @@
 use crate::bytes;
 use crate::support::World;
 use ::bytes::Bytes;
-use esker_index::query::Detail;
+use esker_index::query::{Detail, VersionEntry};
 use esker_index::records::Attachments;
 use esker_objects::data::{CopyDigests, Source as _};
 use esker_objects::find_version::{FoundObject, Wanted};
@@ -17,6 +17,21 @@ use esker_types::{BucketName, ByteRange, FormatLevel, ObjectKey, WriteCondition}
 
 fn names() -> (BucketName, ObjectKey) {
     (BucketName::parse("bucket").unwrap(), ObjectKey::parse("key").unwrap())
+}
+
+pub fn master_key() -> MasterKey {
+    MasterKey {
+        key: CipherKey::new([1; 32]),
+        mode: EncryptionMode::Managed,
+        name: "first".to_owned(),
+        context: String::new(),
+        bucket_key: false,
+    }
+}
+
+/// The current version of a key, as a job finds it.
+pub async fn entry_of(world: &World, bucket: &BucketName, key: &ObjectKey) -> VersionEntry {
+    world.objects.attached(&BucketRef::by_name(bucket), key, None).await.unwrap().unwrap().1.found.unwrap()
 }
 
 async fn current(world: &World) -> Box<FoundObject> {
@@ -62,15 +77,8 @@ async fn a_version_is_encrypted_in_place_only_if_its_data_matches_its_digests() 
     world.put("/bucket/key", bytes(100_000)).send().await.expect(200);
     let (objects, (bucket, key)) = (&world.objects, names());
     let route = objects.fresh_route(&bucket).await.unwrap();
-    let entry =
-        objects.attached(&BucketRef::by_name(&bucket), &key, None).await.unwrap().unwrap().1.found.unwrap();
-    let master = MasterKey {
-        key: CipherKey::new([1; 32]),
-        mode: EncryptionMode::Managed,
-        name: "first".to_owned(),
-        context: String::new(),
-        bucket_key: false,
-    };
+    let entry = entry_of(&world, &bucket, &key).await;
+    let master = master_key();
     let encrypt = || objects.encrypt_version(&bucket, route, &entry, &master, &std::convert::identity);
     let (blob, _) = world.storage.blobs()[0];
     let flip_a_bit = || world.storage.change(blob, |bytes| bytes[7] ^= 1);
