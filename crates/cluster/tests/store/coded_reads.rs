@@ -1,6 +1,6 @@
 //! Reading coded blobs (erasure 17, 18).
 
-use crate::support::{Call, CodedWorld, Fault, blob, content, outage, record};
+use crate::support::{Call, CodedWorld, Fault, blob, content, corrupt, outage, record, unavailable};
 use bytes::Bytes;
 use esker_cluster::{Damage, ReadOptions, Undecided};
 use esker_rpc::{BlobInfo, BlobReader, BlobStore as _, LossStep, StorageError, StripePurpose};
@@ -18,14 +18,6 @@ const RUN: u64 = (64 << 10) + 1;
 
 fn info() -> BlobInfo {
     BlobInfo { blob: blob(1), length: LENGTH as u64 }
-}
-
-fn unavailable() -> StorageError {
-    StorageError::Unavailable("injected".to_owned())
-}
-
-fn corrupt() -> StorageError {
-    StorageError::Corrupt("injected".to_owned())
 }
 
 /// Checks that these bytes and the reader's are the whole blob.

@@ -1,6 +1,6 @@
 //! Reading a blob from any replica.
 
-use crate::support::{Call, Fault, World, blob, content, outage, state};
+use crate::support::{Call, Fault, World, blob, content, corrupt, outage, state, unavailable};
 use esker_cluster::Damage;
 use esker_rpc::StorageError;
 use esker_types::{NodeId, NodeState};
@@ -8,14 +8,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 const LENGTH: usize = 12_345;
-
-fn unavailable() -> StorageError {
-    StorageError::Unavailable("injected".to_owned())
-}
-
-fn corrupt() -> StorageError {
-    StorageError::Corrupt("injected".to_owned())
-}
 
 async fn world() -> World {
     let world = World::new(3).await;

@@ -1,6 +1,6 @@
 //! Storing a blob on its replicas.
 
-use crate::support::{Call, Fault, World, blob, body, content, outage, state};
+use crate::support::{Call, Fault, World, blob, body, content, outage, state, unavailable};
 use bytes::Bytes;
 use esker_cluster::StoreOptions;
 use esker_rpc::{BlobStore as _, BodyAborted, PutHint, StorageError, StoredBlob};
@@ -17,10 +17,6 @@ fn stored(late: &[u64]) -> Result<StoredBlob, StorageError> {
 
 fn stored_of(length: usize, late: &[u64]) -> Result<StoredBlob, StorageError> {
     Ok(StoredBlob { length: length as u64, late: late.iter().copied().map(NodeId).collect(), stripe: None })
-}
-
-fn unavailable() -> StorageError {
-    StorageError::Unavailable("injected".to_owned())
 }
 
 #[tokio::test(start_paused = true)]

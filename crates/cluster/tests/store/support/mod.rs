@@ -9,5 +9,5 @@ pub use arrival_world::{ArrivalWorld, expecting, upload};
 pub use coded_world::CodedWorld;
 pub use esker_rpc::testing::sample::placement as state;
 pub use esker_rpc::testing::{Call, Fault};
-pub use node::outage;
+pub use node::{corrupt, outage, unavailable};
 pub use world::{FakeTopology, World, blob, body, content, record};

@@ -6,9 +6,17 @@ use esker_rpc::{NoLosses, Storage, StorageError, WorkerSlot};
 use esker_types::NodeId;
 use std::sync::Arc;
 
+pub fn unavailable() -> StorageError {
+    StorageError::Unavailable("injected".to_owned())
+}
+
+pub fn corrupt() -> StorageError {
+    StorageError::Corrupt("injected".to_owned())
+}
+
 /// What every call to a node that is down meets.
 pub fn outage() -> Fault {
-    Fault::Refuse(StorageError::Unavailable("injected".to_owned()))
+    Fault::Refuse(unavailable())
 }
 
 /// Nodes 1 to n.
