@@ -5,8 +5,7 @@ use crate::worker::{garbage, garbage_ids};
 use esker_index::command::{
     CommandBody, DiscardStaged, DropStripes, ErasureCommand, Reclaim, ReclaimStep, SetErasure,
 };
-use esker_index::query::{GarbageWork, ListStaged, ListStripes};
-use esker_index::records::StripeRecord;
+use esker_index::query::{GarbageWork, ListStaged};
 use esker_rpc::testing::Fault;
 use esker_rpc::{Metadata as _, MetadataError};
 use esker_s3::{ErrorCode, S3Error};
@@ -39,10 +38,6 @@ async fn begun(world: &World, gateway: &Gateway, seconds: u64) -> Upload {
     upload
 }
 
-fn stripes(world: &World) -> Vec<(BlobId, StripeRecord)> {
-    world.index.ask(&ListStripes { after: None, data: None, limit: 100 })
-}
-
 fn staged(world: &World) -> Vec<DataId> {
     world.index.ask(&ListStaged { before: world.now().plus_millis(1), after: None, limit: 100 })
 }
@@ -70,7 +65,7 @@ async fn check_given_up(world: &World, gateway: &Gateway) {
     pass(world, 1).await;
     assert_eq!(gateway.get().await.map_err(|error| error.code), Err(ErrorCode::NoSuchKey));
     drop_stripes(world);
-    assert_eq!((stripes(world), staged(world)), (vec![], vec![]));
+    assert_eq!((world.stripes(), staged(world)), (vec![], vec![]));
     let listed = garbage_ids(world);
     let stored = stored(world);
     assert!(!stored.is_empty() && stored.iter().all(|(_, blob)| listed.contains(&blob.data)), "{stored:?}");
@@ -88,7 +83,7 @@ async fn check_written(world: &World, gateway: &Gateway, upload: Upload) {
 async fn a_short_upload_is_one_command_and_is_not_read_back() {
     let (world, gateway) = start(3, "2+1").await;
     check_written(&world, &gateway, begun(&world, &gateway, 4).await).await;
-    assert_eq!((stripes(&world).len(), stored(&world).len()), (2, 6));
+    assert_eq!((world.stripes().len(), stored(&world).len()), (2, 6));
     assert_eq!(gateway.link.proposals.lock().unwrap().len(), 1);
     assert_eq!(gateway.blobs.read_backs.load(Ordering::SeqCst), 0);
 }
@@ -103,7 +98,7 @@ async fn a_long_upload_at_the_widest_code_stays_within_the_command_limits() {
         CommandBody::Erasure(ErasureCommand::StageStripes(stage)) => stage.stripes.stripes.len() * 16,
         other => panic!("{other:?}"),
     });
-    assert_eq!((sizes.collect(), stripes(&world).len()), (vec![CommandBody::SHARDS_MAX], 10));
+    assert_eq!((sizes.collect(), world.stripes().len()), (vec![CommandBody::SHARDS_MAX], 10));
 }
 
 #[tokio::test(start_paused = true)]
@@ -112,7 +107,7 @@ async fn only_the_replicas_of_a_mixed_upload_are_repaired() {
     let upload = begun(&world, &gateway, 6).await;
     world.disk(NodeId(3)).set_full(true);
     check_written(&world, &gateway, upload).await;
-    let [(coded, _)] = stripes(&world)[..] else { panic!("the second blob fell back") };
+    let [(coded, _)] = world.stripes()[..] else { panic!("the second blob fell back") };
     assert_eq!(world.index.summary().repairs, 1);
 
     world.disk(NodeId(3)).set_full(false);
@@ -136,7 +131,7 @@ async fn late_copies_of_a_staging_command_change_nothing() {
     for copy in gateway.stagings() {
         let _ = gateway.link.seat.propose(GROUP, copy).await.unwrap();
     }
-    assert_eq!((stripes(&world).len(), staged(&world).len(), garbage(&world).len()), (3, 0, 0));
+    assert_eq!((world.stripes().len(), staged(&world).len(), garbage(&world).len()), (3, 0, 0));
     world.index.check();
 }
 
@@ -186,7 +181,7 @@ async fn an_upload_that_ends_badly_gives_up_its_staged_and_unstaged_stripes() {
             upload.send(mebibytes).await;
             pass(&world, seconds).await;
         }
-        assert_eq!((stripes(&world).len(), stored(&world).len()), (1, 6));
+        assert_eq!((world.stripes().len(), stored(&world).len()), (1, 6));
         let Some(code) = ending else {
             drop(upload);
             check_given_up(&world, &gateway).await;

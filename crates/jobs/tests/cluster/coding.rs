@@ -1,5 +1,6 @@
 //! Background coding, and the deletion of replicas that follows it (erasure 10, 14, 19, 22).
 
+use crate::stripes::{MINUTE, nodes, set_paused};
 use crate::support::{Options, World};
 use esker_cluster::stripe::NodeReport;
 use esker_index::command::{NewStripes, PutReport, SetErasure, StageStripes};
@@ -8,14 +9,12 @@ use esker_index::records::{ReportSource, ShardRef, StripeRecord};
 use esker_rpc::Storage as _;
 use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, GroupId, NodeId, NodeState, Timestamp};
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 pub const LENGTH: u64 = Code::BLOB_BYTES_MIN + 1;
-pub const MINUTE: Duration = Duration::from_secs(60);
 
 /// A cluster with so many large blobs, each on all its replicas. No job runs, so no walk repairs or moves anything.
 pub async fn replicated(options: Options, count: usize) -> (World, Vec<BlobId>) {
-    let world = World::start(Options { groups: 16, ..options }).await;
+    let world = World::start(options).await;
     let mut blobs = Vec::new();
     for _ in 0..count {
         blobs.push(BlobId { data: world.client.upload(LENGTH).await.unwrap().0, chunk: 0 });
@@ -23,10 +22,6 @@ pub async fn replicated(options: Options, count: usize) -> (World, Vec<BlobId>) 
     world.settle().await;
     world.index.set_leader(None);
     (world, blobs)
-}
-
-pub fn nodes(nodes: u64) -> Options {
-    Options { nodes, ..Options::default() }
 }
 
 pub fn unreadable(world: &World) -> Vec<BlobId> {
@@ -39,10 +34,6 @@ fn total(world: &World, figure: impl Fn(NodeId) -> u64) -> u64 {
 
 fn backlog(world: &World) -> u64 {
     total(world, |node| world.node_report(node).uncoded_blobs)
-}
-
-fn pause(world: &World, paused: bool) {
-    world.set_erasure(SetErasure { paused: Some(paused), ..SetErasure::default() });
 }
 
 /// As `erasure run` does.
@@ -58,7 +49,7 @@ pub async fn code_and_keep_replicas(world: &World, blob: BlobId, code: &str) {
     world.index.stall_stripes_of(Some(world.placement_of(blob).replicas[0]));
     world.start_coding(code);
     world.until("it is proposed", |world| !world.index.stripe_commands.lock().unwrap().is_empty()).await;
-    pause(world, true);
+    set_paused(world, true);
     world.index.stall_stripes_of(None);
     world.until("it is coded", |world| world.stripe(blob).is_some()).await;
 }
@@ -113,7 +104,7 @@ async fn coding_obeys_the_pause_and_the_rate_and_a_run_lifts_the_rate() {
     world.pass(MINUTE).await;
     assert_eq!((world.stripes().len(), backlog(&world)), (0, 24));
 
-    pause(&world, false);
+    set_paused(&world, false);
     world.pass(MINUTE).await;
     assert_eq!(world.stripes().len(), 3, "each node's first blob is free");
 
@@ -241,7 +232,7 @@ async fn replicas_stay_while_a_shard_is_unreachable_missing_damaged_or_on_a_lost
                 disk.digest(shard.blob()).await.unwrap_err();
             }
         }
-        pause(&world, false);
+        set_paused(&world, false);
         world.pass(MINUTE).await;
         assert_eq!(world.replicas(blob), replicas, "{fault}");
         assert_eq!(total(&world, |node| world.node_report(node).surplus_bytes), 3 * LENGTH, "{fault}");
@@ -272,7 +263,7 @@ async fn nothing_brings_back_a_deleted_replica_or_takes_its_blob_for_lost() {
     world.pass(3 * MINUTE).await;
     assert_eq!(world.replicas(blob), [NodeId(1)]);
 
-    pause(&world, false);
+    set_paused(&world, false);
     world.converted().await;
     world.settle().await;
     assert!(unreadable(&world).is_empty() && world.disk(NodeId(3)).is_whole());

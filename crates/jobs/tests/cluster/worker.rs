@@ -1,7 +1,8 @@
 //! The stripe worker, and its races with other workers, deletions and the orphan sweep (erasure 7, 10 to 13, 16).
 
-use crate::coding::{LENGTH, MINUTE, code_and_keep_replicas, nodes, replicated, unreadable};
-use crate::support::{Options, World};
+use crate::coding::{LENGTH, code_and_keep_replicas, replicated, unreadable};
+use crate::stripes::{MINUTE, nodes, set_paused};
+use crate::support::World;
 use esker_cluster::Damage;
 use esker_index::command::{Condemn, DropStripes, Reclaim, ReclaimStep, SetErasure};
 use esker_index::outcome::{Done, Refusal};
@@ -262,7 +263,7 @@ async fn data_that_is_deleted_while_it_is_coded_leaves_no_stripe_and_no_held_sha
 #[tokio::test(start_paused = true)]
 async fn a_damaged_shard_is_replaced_without_a_walk_even_while_coding_is_paused() {
     let (world, blob, row) = coded().await;
-    world.set_erasure(SetErasure { paused: Some(true), ..SetErasure::default() });
+    set_paused(&world, true);
     let [rotten, intact, wrong, _] = row.shards[..] else { unreachable!() };
     world.disk(rotten.node).rot(rotten.blob());
     world.disk(rotten.node).set_full(true);
@@ -280,7 +281,7 @@ async fn a_damaged_shard_is_replaced_without_a_walk_even_while_coding_is_paused(
 
 #[tokio::test(start_paused = true)]
 async fn a_stripe_beyond_repair_is_recorded_until_enough_shards_are_back() {
-    let (world, blobs) = replicated(Options::default(), 1).await;
+    let (world, blobs) = replicated(nodes(3), 1).await;
     world.code_all("2+1").await;
     let shards = world.stripe(blobs[0]).unwrap().shards;
     shards[..2].iter().for_each(|shard| world.disk(shard.node).falsify(shard.blob(), 0));
