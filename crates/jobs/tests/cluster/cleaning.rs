@@ -23,8 +23,8 @@ async fn uncommitted_data_is_deleted_on_every_node_once_it_is_old() {
 }
 
 /// Returns a blob, the nodes that it belongs on, and a stopped node that has it too.
-async fn with_stray(uploads: u64) -> (World, BlobId, Vec<NodeId>, NodeId) {
-    let mut world = World::start(Options { nodes: 4, ..Options::default() }).await;
+pub async fn with_stray(options: Options, uploads: u64) -> (World, BlobId, Vec<NodeId>, NodeId) {
+    let mut world = World::start(Options { nodes: 4, ..options }).await;
     world.client.upload_many(uploads).await;
     let (blob, length) = world.client.blobs()[0];
     let placed = world.placement_of(blob).replicas;
@@ -36,7 +36,7 @@ async fn with_stray(uploads: u64) -> (World, BlobId, Vec<NodeId>, NodeId) {
 
 #[tokio::test(start_paused = true)]
 async fn a_stray_that_its_own_nodes_lack_is_handed_over_before_it_is_deleted() {
-    let (mut world, blob, placed, stranger) = with_stray(40).await;
+    let (mut world, blob, placed, stranger) = with_stray(Options::default(), 40).await;
     for node in &placed {
         world.disk(*node).lose(blob);
     }
@@ -48,7 +48,7 @@ async fn a_stray_that_its_own_nodes_lack_is_handed_over_before_it_is_deleted() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stray_stays_until_most_of_its_own_nodes_say_that_they_have_it() {
-    let (mut world, blob, placed, stranger) = with_stray(40).await;
+    let (mut world, blob, placed, stranger) = with_stray(Options::default(), 40).await;
     world.cut_off(placed[0], true);
     world.cut_off(placed[1], true);
     world.restart(stranger);
@@ -60,7 +60,7 @@ async fn a_stray_stays_until_most_of_its_own_nodes_say_that_they_have_it() {
 
 #[tokio::test(start_paused = true)]
 async fn a_damaged_stray_that_its_own_nodes_lack_stays_for_who_may_rescue_it() {
-    let (mut world, blob, placed, stranger) = with_stray(1).await;
+    let (mut world, blob, placed, stranger) = with_stray(Options::default(), 1).await;
     world.disk(stranger).rot(blob);
     for node in &placed {
         world.disk(*node).lose(blob);

@@ -1,5 +1,6 @@
 //! What keeps a node's work from growing with the cluster or with its data.
 
+use crate::cleaning::with_stray;
 use crate::support::{Options, World, bytes_of};
 use esker_cluster::ClusterView;
 use esker_index::query::ListDeletions;
@@ -99,16 +100,9 @@ async fn garbage_does_not_wait_for_nodes_that_are_down_and_they_delete_it_when_t
 // scale 18
 #[tokio::test(start_paused = true)]
 async fn a_misplaced_copy_of_garbage_is_deleted_and_not_handed_back() {
-    let options =
-        Options { nodes: 4, orphan_age: HOUR, garbage_grace: Duration::from_secs(100), ..Options::default() };
-    let mut world = World::start(options).await;
-    let data = world.client.upload_many(1).await[0];
-    let (blob, length) = world.client.blobs()[0];
-    let placed = world.placement_of(blob).replicas;
-    let stranger = (1..=4).map(NodeId).find(|node| !placed.contains(node)).unwrap();
-    world.kill(stranger).await;
-    world.disk(stranger).plant(blob, length);
-    world.client.delete(data);
+    let options = Options { orphan_age: HOUR, garbage_grace: Duration::from_secs(100), ..Options::default() };
+    let (mut world, blob, placed, stranger) = with_stray(options, 1).await;
+    world.client.delete(blob.data);
     world.until("the garbage is reclaimed", |world| world.index.summary().garbage_entries == 0).await;
     world.restart(stranger);
     world.pass(HOUR / 2).await;
