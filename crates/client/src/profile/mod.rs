@@ -6,7 +6,7 @@ mod source;
 mod tests;
 
 use crate::{Client, Credentials, Endpoint, Error, Keys, Policy};
-use config_file::{Section, read_text, section};
+use config_file::{Section, read_text, refuse_joined_lines, section};
 use esker_env::Backoff;
 use source::{Role, Source};
 use std::path::PathBuf;
@@ -170,6 +170,7 @@ impl Resolver<'_> {
         let services =
             profile.get("services").and_then(|name| section(&self.files[0], &format!("services {name}")));
         profile.extend(services.into_iter().flatten().map(|(key, value)| (format!("services.{key}"), value)));
+        refuse_joined_lines(chosen.as_deref().unwrap_or("default"), &profile)?;
         let setting = |variables: &[&str], keys: &[&str]| {
             let exported = variables.iter().find_map(|name| self.variable(name));
             let stored = keys.iter().find_map(|key| profile.get(*key)).cloned();
@@ -282,6 +283,7 @@ impl Resolver<'_> {
                     }
                     (_, Some(parent), _) => {
                         let settings = self.profile(&parent, "source_profile")?;
+                        refuse_joined_lines(&parent, &settings)?;
                         let source = self.profile_source(&parent, &settings, sts, depth + 1)?;
                         Proof::Keys(Box::new(source.ok_or_else(|| incomplete(&parent))?))
                     }

@@ -162,7 +162,8 @@ fn an_unknown_or_incomplete_profile_never_falls_back_to_other_keys() {
 
 #[test]
 fn no_error_about_a_damaged_file_quotes_a_secret() {
-    let text = "[default]\nrole_arn = R\nsource_profile = keys\nendpoint_url = http://store\n\
+    let text = "[default]\nrole_arn = R\nsource_profile = keys\naws_session_token = c4n4ry\n\
+                endpoint_url = http://store\nAWS_Secret_Access_Key=c4n4ry\n\
                 [profile keys]\naws_access_key_id = K\naws_secret_access_key = c4n4ry\naws_session_token: c4n4ry\n";
     let flags = Overrides::default();
     let error = |config: String| {
@@ -171,6 +172,16 @@ fn no_error_about_a_damaged_file_quotes_a_secret() {
         resolver.find(Some(LOCAL)).err().map(|error| error.to_string())
     };
     assert_eq!(error(text.to_owned()), None);
+    let process = "[default]\ncredential_process = keys aws_session_token=1";
+    assert_eq!(error(process.to_owned()), None);
+    for (joined, key) in [
+        (text.replace("store\n", "store"), "endpoint_url"),
+        (text.replace("K\n", "K"), "aws_access_key_id"),
+        (process.replace("keys ", "keys"), "credential_process"),
+    ] {
+        let message = error(joined).expect("an error");
+        assert!(message.contains(&format!("on the line of {key:?}")), "{message}");
+    }
     for at in 0..text.len() {
         // U+3000 is white space of several bytes.
         for damage in ["", "\n", " ", "\u{3000}", "[", "]", "=", "#", "\"", "\0"] {
