@@ -17,6 +17,8 @@ const PAGES: &str = "ESKER_RUSTDOC_PAGES";
 pub(crate) fn check(workspace: &Workspace, own: &Path, lints: (&str, &str)) -> Result<(), TaskError> {
     let mut command =
         workspace.cargo(&["test", "--locked", "--workspace", "--exclude", "e2e", "--doc", "--quiet"]);
+    // The profile `test` would compile most of our crates again.
+    command.args(["--profile", "dev"]);
     command.env("RUSTDOC", own).env(PAGES, workspace.target().join("doc")).env(lints.0, lints.1);
     run(&mut niced(&command))
 }
