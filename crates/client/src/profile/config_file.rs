@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
-const SECRETS: [&str; 2] = ["aws_secret_access_key", "aws_session_token"];
 
 /// The settings of one section that have a value. A nested one is named like `s3.endpoint_url`.
 pub(super) type Section = BTreeMap<String, String>;
@@ -50,22 +49,4 @@ pub(super) fn section(text: &str, name: &str) -> Option<Section> {
         }
     }
     settings
-}
-
-/// Refuses a setting whose line runs on into a secret's, as appending to a file without a final line break causes.
-/// Its value would be quoted in errors or sent to servers.
-pub(super) fn refuse_joined_lines(name: &str, settings: &Section) -> Result<(), Error> {
-    for (key, value) in settings {
-        // A command's arguments may well mention these names, and errors quote only its program.
-        let program = value.split_whitespace().next().filter(|_| key == "credential_process");
-        let value = program.unwrap_or(value).to_lowercase();
-        let sets =
-            |secret: &&str| value.split(secret).skip(1).any(|rest| rest.trim_start().starts_with(['=', ':']));
-        if let Some(secret) = SECRETS.into_iter().find(sets) {
-            return Err(Error::Config(format!(
-                "the profile {name:?} has {secret} on the line of {key:?}; give it a line of its own"
-            )));
-        }
-    }
-    Ok(())
 }

@@ -6,9 +6,9 @@ mod source;
 mod tests;
 
 use crate::{Client, Credentials, Endpoint, Error, Keys, Policy};
-use config_file::{Section, read_text, refuse_joined_lines, section};
+use config_file::{Section, read_text, section};
 use esker_env::Backoff;
-use source::{Role, Source};
+use source::{Role, Source, program};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use std::time::Duration;
 const LOCAL: &str = "http://127.0.0.1:9000";
 /// The keys by which a profile names its store, the more specific first.
 const STORE_KEYS: [&str; 2] = ["services.s3.endpoint_url", "endpoint_url"];
+const SECRETS: [&str; 2] = ["aws_secret_access_key", "aws_session_token"];
 /// The longest chain of `source_profile`.
 const CHAIN_MAX: usize = 8;
 const STS_POLICY: Policy = Policy {
@@ -356,4 +357,22 @@ fn sts_of(store: &Endpoint, region: &str) -> String {
 
 fn incomplete(name: &str) -> Error {
     Error::Config(format!("the profile {name:?} needs both aws_access_key_id and aws_secret_access_key"))
+}
+
+/// Refuses a setting whose line runs on into a secret's, as appending to a file without a final line break causes.
+/// Its value would be quoted in errors or sent to servers.
+fn refuse_joined_lines(name: &str, settings: &Section) -> Result<(), Error> {
+    for (key, value) in settings {
+        // A command's arguments may well mention these names, and errors quote only its program.
+        let value = if key == "credential_process" { &program(value) } else { value };
+        let value = value.to_lowercase();
+        let sets =
+            |secret: &&str| value.split(secret).skip(1).any(|rest| rest.trim_start().starts_with(['=', ':']));
+        if let Some(secret) = SECRETS.into_iter().find(sets) {
+            return Err(Error::Config(format!(
+                "the profile {name:?} has {secret} on the line of {key:?}; give it a line of its own"
+            )));
+        }
+    }
+    Ok(())
 }

@@ -63,10 +63,8 @@ impl Source {
             Source::Process(line) => {
                 let keys =
                     timeout(PROCESS_TIMEOUT, run(line)).await.unwrap_or_else(|_| Err("timed out".into()));
-                // Its arguments may be secret.
-                let program = words(line).into_iter().next().unwrap_or_default();
                 keys.map_err(|reason| {
-                    Error::Config(format!("credential_process {program:?} failed: {reason}"))
+                    Error::Config(format!("credential_process {:?} failed: {reason}", program(line)))
                 })
             }
             // Not `Refused`: a caller would take it for the reply to its own request.
@@ -139,6 +137,11 @@ fn words(line: &str) -> Vec<String> {
     }
     words.extend(word);
     words
+}
+
+/// The part of a command that errors may quote. Its arguments may be secret.
+pub(super) fn program(line: &str) -> String {
+    words(line).into_iter().next().unwrap_or_default()
 }
 
 #[cfg(test)]

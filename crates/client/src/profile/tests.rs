@@ -177,7 +177,7 @@ fn no_error_about_a_damaged_file_quotes_a_secret() {
     for (joined, key) in [
         (text.replace("store\n", "store"), "endpoint_url"),
         (text.replace("K\n", "K"), "aws_access_key_id"),
-        (process.replace("keys ", "keys"), "credential_process"),
+        (process.replace("keys ", "'my keys'"), "credential_process"),
     ] {
         let message = error(joined).expect("an error");
         assert!(message.contains(&format!("on the line of {key:?}")), "{message}");
