@@ -26,11 +26,19 @@ pub struct At {
     pub sequence: Sequence,
     /// Whether it is read as a snapshot, which shows only the versions that were current (snapshots 2).
     pub is_snapshot: bool,
+    /// Whether the request named a snapshot. A pinned sequence or a time in a mirror's period is only read like one.
+    is_named: bool,
+}
+
+impl At {
+    fn snapshot(sequence: Sequence, moment: Moment) -> At {
+        At { sequence, is_snapshot: true, is_named: matches!(moment, Moment::Snapshot(_)) }
+    }
 }
 
 impl From<Sequence> for At {
     fn from(sequence: Sequence) -> At {
-        At { sequence, is_snapshot: false }
+        At { sequence, is_snapshot: false, is_named: false }
     }
 }
 
@@ -71,7 +79,7 @@ impl Objects {
                 let (route, answer) = self.ask(bucket, |bucket| ResolveMoment { bucket, moment }).await?;
                 match answer {
                     MomentAnswer::Exact(sequence) => return Ok(sequence.into()),
-                    MomentAnswer::Snapshot(sequence) => return Ok(At { sequence, is_snapshot: true }),
+                    MomentAnswer::Snapshot(sequence) => return Ok(At::snapshot(sequence, moment)),
                     MomentAnswer::NoSuchSnapshot => return Err(no_such_snapshot(bucket, name)),
                     MomentAnswer::TooEarly(from, since) => {
                         let created = self.directory_entry(bucket).await?.map(|entry| entry.created);
@@ -117,11 +125,7 @@ impl Objects {
         at: Option<At>,
         query: impl Fn(BucketId) -> Q,
     ) -> Result<T, S3Error> {
-        self.ask(name, query).await?.1.map_err(|error| match error {
-            _ if at.is_some_and(|at| at.is_snapshot) => no_such_snapshot(name, None),
-            PastError::NoPast => never_versioned(),
-            PastError::Forgotten(from, since) => too_early(None, from, since),
-        })
+        self.ask(name, query).await?.1.map_err(|error| unreadable(name, at, error))
     }
 
     /// The error for a bucket that has no past: it is filling, or never kept versions.
@@ -248,6 +252,15 @@ impl Objects {
     }
 }
 
+/// A view whose moment is lost during a request is refused as the same request would be afterwards.
+fn unreadable(bucket: &BucketName, at: Option<At>, error: PastError) -> S3Error {
+    match error {
+        _ if at.is_some_and(|at| at.is_named) => no_such_snapshot(bucket, None),
+        PastError::NoPast => never_versioned(),
+        PastError::Forgotten(from, since) => too_early(None, from, since),
+    }
+}
+
 /// To S3 tools a snapshot is a bucket. Without a name, it was dropped during the request or the listing.
 pub fn no_such_snapshot(bucket: &BucketName, name: Option<SnapshotName>) -> S3Error {
     let message = match name {
@@ -307,4 +320,24 @@ fn too_early(created: Option<Timestamp>, from: Sequence, since: Timestamp) -> S3
         from.0
     );
     S3Error::message(ErrorCode::InvalidRequest, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_moment_lost_during_a_request_is_a_missing_bucket_only_if_it_named_a_snapshot() {
+        let (bucket, pinned) = (BucketName::parse("photos").unwrap(), Sequence(3));
+        for (moment, code) in [
+            (Moment::Snapshot(SnapshotName::parse("daily").unwrap()), ErrorCode::NoSuchBucket),
+            (Moment::Sequence(pinned), ErrorCode::InvalidRequest),
+            (Moment::Second(60), ErrorCode::InvalidRequest),
+        ] {
+            for error in [PastError::NoPast, PastError::Forgotten(Sequence(9), Timestamp(90_000_000))] {
+                let refusal = unreadable(&bucket, Some(At::snapshot(pinned, moment)), error);
+                assert_eq!(refusal.code, code, "{moment:?}, {error:?}");
+            }
+        }
+    }
 }
