@@ -88,4 +88,14 @@ async fn a_denial_by_key_or_by_tag_hides_only_that_object() {
     let reply = list(&world, OBJECTS, &anna).await;
     assert_eq!(reply.elements("Key"), ["by-key", "by-tag", "open"]);
     assert_eq!((reply.elements(COLOR), reply.elements("UserTags")), (vec!["blue"], vec!["secret=no"]));
+
+    world.request("POST", "/bucket?action=take&esker-snapshots=&name=daily").send().await.expect(200);
+    for key in ["by-tag", "open"] {
+        colored(&world, key, "white").send().await.expect(200);
+    }
+    for target in [OBJECTS, VERSIONS] {
+        let reply = list(&world, &target.replace("bucket", "bucket--at-daily"), &anna).await;
+        assert_eq!(reply.elements("Key"), ["by-key", "by-tag", "open"]);
+        assert_eq!((reply.elements(COLOR), reply.elements("UserTags")), (vec!["blue"], vec!["secret=no"]));
+    }
 }

@@ -14,7 +14,7 @@ use esker_access::{
 use esker_index::command::{SeenVersion, Target};
 use esker_index::query::{GetStoredVersion, VersionAnswer, VersionEntry};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, FormatLevel, Moment, ObjectKey, SnapshotName, VersionId};
+use esker_types::{BucketId, BucketName, FormatLevel, Moment, ObjectKey, Sequence, SnapshotName, VersionId};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A version as a request names it, perhaps as of a moment.
@@ -145,6 +145,13 @@ impl Sender<'_> {
         let at = self.objects.view(bucket, moment).await?;
         resolved().push((BucketName::clone(bucket), name, at));
         Ok(at)
+    }
+
+    /// The snapshot that this request resolved to the sequence, if any, so that it is resolved only once (snapshots 2).
+    pub(super) fn moment_of(&self, bucket: &BucketName, sequence: Sequence) -> Moment {
+        let resolved = self.seen.snapshots.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = resolved.iter().find(|(of, _, at)| of == bucket && at.sequence == sequence);
+        known.map_or(Moment::Sequence(sequence), |(_, name, _)| Moment::Snapshot(*name))
     }
 
     /// What a decision on this action needs to know of the version that it is about.

@@ -6,7 +6,7 @@ use crate::observer;
 use esker_access::{Action, Context, KeyName};
 use esker_index::query::VersionEntry;
 use esker_s3::S3Error;
-use esker_types::{Moment, Sequence};
+use esker_types::Sequence;
 use std::sync::Arc;
 
 /// What the sender may read of a listed version.
@@ -39,7 +39,10 @@ impl Allowed<'_> {
         };
         let has_tags = entry.record.object().is_some_and(|record| record.tags > 0);
         let existing = match has_tags || bucket.has_acls() {
-            true => self.sender.look_up_listed(read, bucket, entry, at.map(Moment::Sequence)).await?,
+            true => {
+                let moment = at.map(|at| self.sender.moment_of(&bucket.name, at));
+                self.sender.look_up_listed(read, bucket, entry, moment).await?
+            }
             false => Some(Arc::default()),
         };
         let Some(existing) = existing else { return Ok(Readable::default()) };
