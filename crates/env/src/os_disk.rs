@@ -116,6 +116,8 @@ impl Disk for OsDisk {
 
     fn open(&self, path: &Path, mode: OpenMode) -> DiskResult<Arc<dyn DiskFile>> {
         let file = at(DiskOperation::Open, path, options(mode).open(path))?;
+        // Updating access times would turn reads into writes. Only the owner of the file may turn that off.
+        let _ = rustix::fs::fcntl_setfl(&file, rustix::fs::OFlags::NOATIME);
         Ok(Arc::new(OsFile { file, path: path.to_owned() }))
     }
 
