@@ -1,19 +1,22 @@
 //! What the store, its committer and its maintenance share.
 
 use crate::buffers::ReadBuffers;
+use crate::client_load::ClientLoad;
 use crate::commit::WriteCount;
+use crate::datadir::Identity;
 use crate::fence::Fences;
 use crate::files::FileCache;
 use crate::format::record::{HEADER_BYTES, checksum_bytes};
 use crate::index::{Index, Location, Usage};
 use crate::log::{Log, segment_path};
-use crate::maintain::Progress;
+use crate::maintain::{Allocations, Progress};
 use crate::options::StorageOptions;
 use crate::place::{Held, StoreParts};
 use crate::suspects::Suspects;
 use crate::telemetry;
 use esker_env::{Clock, Disk, DiskFile, DiskResult, Lookups, Random};
 use esker_rpc::{DiskState, StorageError};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio_util::sync::CancellationToken;
@@ -36,6 +39,7 @@ enum Unwritable {
 #[derive(Debug)]
 pub(crate) struct Core {
     pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) identity: Identity,
     /// The directory of the segment files.
     pub(crate) dir: PathBuf,
     /// The data directory as people know it: the label of what is measured here.
@@ -49,6 +53,10 @@ pub(crate) struct Core {
     /// Where readers look blobs up.
     pub(crate) lookups: Lookups,
     pub(crate) log: Log,
+    /// Held while a put appends a run of fragments, so that they are contiguous. It costs little: ext4 and XFS serialize the
+    /// writes to a file anyway.
+    pub(crate) appending: Mutex<()>,
+    pub(crate) clients: ClientLoad,
     pub(crate) files: FileCache,
     pub(crate) read_buffers: Arc<ReadBuffers>,
     pub(crate) fences: Fences,
@@ -64,7 +72,10 @@ pub(crate) struct Core {
     pub(crate) retired: CancellationToken,
     /// What maintenance counted last.
     dead_bytes: Mutex<Option<u64>>,
+    pub(crate) allocations: Allocations,
     pub(crate) scrub_progress: Progress,
+    /// The segments whose headers this round of scrubbing has checked.
+    pub(crate) scrubbed_headers: Mutex<BTreeSet<u64>>,
 }
 
 impl Core {
@@ -79,6 +90,7 @@ impl Core {
         let files = FileCache::new(parts.disk.clone(), dir.clone(), options.open_files_max);
         Core {
             disk: parts.disk,
+            identity: parts.place.identity,
             dir,
             label: parts.place.label,
             _held: parts.place.held,
@@ -88,6 +100,8 @@ impl Core {
             index,
             lookups: Lookups::default(),
             log,
+            appending: Mutex::default(),
+            clients: ClientLoad::new(),
             files,
             read_buffers: Arc::default(),
             fences: Fences::new(parts.fences),
@@ -98,7 +112,9 @@ impl Core {
             unwritable: OnceLock::new(),
             retired: CancellationToken::new(),
             dead_bytes: Mutex::default(),
+            allocations: Allocations::default(),
             scrub_progress: Progress::default(),
+            scrubbed_headers: Mutex::default(),
         }
     }
 

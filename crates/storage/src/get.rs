@@ -2,11 +2,13 @@
 
 use crate::buffers::ReadBuffers;
 use crate::core::Core;
-use crate::format::record::{HEADER_BYTES, checksum_bytes, fragment_bytes};
+use crate::format::record::{HEADER_BYTES, checksum_bytes};
 use crate::format::{BLOCK_BYTES, FRAGMENT_BYTES, Fragment, FragmentKind, Record};
 use crate::index::{BlobRow, Location};
 use crate::log::storage_error;
-use crate::put::blocking;
+use crate::options::StorageOptions;
+use crate::prefetch::Prefetch;
+use crate::put::{blocking, closed, permits};
 use crate::telemetry;
 use bytes::Bytes;
 use esker_env::DiskError;
@@ -20,6 +22,22 @@ use tokio::sync::Semaphore;
 
 /// A blob that keeps moving while it is read is looked up at most this often for one piece.
 const LOOKUPS_MAX: usize = 8;
+/// The fragments that a disk is asked to read ahead at a time: 32 MiB. That keeps an SSD busy, and delays a small read or a
+/// sync on a spinning disk by about a quarter of a second.
+const PREFETCHED_MAX: u32 = 128;
+
+/// Bounds what one store's reads ask of its disk.
+#[derive(Debug)]
+pub(crate) struct ReadLimits {
+    threads: Arc<Semaphore>,
+    prefetched: Arc<Semaphore>,
+}
+
+impl ReadLimits {
+    pub(crate) fn new(options: &StorageOptions) -> ReadLimits {
+        ReadLimits { threads: permits(options.reads_max), prefetched: permits(PREFETCHED_MAX as usize) }
+    }
+}
 
 fn index_of(bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
@@ -134,6 +152,10 @@ pub(crate) fn verify(core: &Core, blob: BlobId, row: &BlobRow) -> Result<(), Sto
     if core.index.is_in_lost_segment(row) {
         return Err(StorageError::Corrupt("its segment is lost".into()));
     }
+    // A single fragment is left to the system's read-ahead, which fetches the next small blobs of a scrub with it.
+    if row.places.len() > 1 {
+        Prefetch::start(core, row, 0, row.length);
+    }
     let mut row = row.clone();
     for number in 0..row.places.len() {
         let length = index_of(row.data_bytes(number));
@@ -165,7 +187,7 @@ fn verify_header(core: &Core, blob: BlobId, row: &BlobRow, number: usize) -> Res
 /// A read in progress.
 struct Reading {
     core: Arc<Core>,
-    reads: Arc<Semaphore>,
+    reads: Arc<ReadLimits>,
     blob: BlobId,
     row: BlobRow,
     next: u64,
@@ -183,36 +205,35 @@ impl Reading {
         if let Some(bytes) = read_cached(&self.core, self.blob, &self.row, number, &wanted) {
             return Ok(self.after(bytes));
         }
-        let closed = |_| StorageError::Failed("the store is closed".into());
-        let permit = self.reads.clone().acquire_owned().await.map_err(closed)?;
+        let left = index_of(self.end).div_ceil(FRAGMENT_BYTES) - number;
+        let mut budget = None;
+        if !std::mem::replace(&mut self.is_prefetched, true) {
+            self.core.clients.add(left);
+            if left > 1 {
+                let count = u32::try_from(left).unwrap_or(u32::MAX).min(PREFETCHED_MAX);
+                budget = Some(self.reads.prefetched.clone().acquire_many_owned(count).await.map_err(closed)?);
+            }
+        }
+        let thread = self.reads.threads.clone().acquire_owned().await.map_err(closed)?;
         blocking(move || {
-            let _permit = permit;
+            // Most of a fragment may come before the range.
+            let first = number + usize::from(wanted.start >= BLOCK_BYTES);
+            let prefetch =
+                budget.as_ref().and_then(|_| Prefetch::start(&self.core, &self.row, first, self.end));
             let bytes = read_piece(&self.core, self.blob, &mut self.row, number, &wanted);
             if matches!(bytes, Err(StorageError::Corrupt(_) | StorageError::Failed(_))) {
                 self.core.suspects.add(self.blob);
             }
-            let bytes = bytes?;
-            self.prefetch(number);
-            Ok(self.after(bytes))
+            if let Some(prefetch) = prefetch {
+                // The budget returns when the disk is done, however slowly the client reads.
+                esker_env::spawn_blocking(move || {
+                    prefetch.wait();
+                    drop((budget, thread));
+                });
+            }
+            Ok(self.after(bytes?))
         })
         .await?
-    }
-
-    /// Asks the disk for all wanted fragments after the first one that was not cached. Those of concurrent uploads are
-    /// interleaved, so the system's own read-ahead would fetch the wrong ones.
-    fn prefetch(&mut self, missed: usize) {
-        if std::mem::replace(&mut self.is_prefetched, true) {
-            return;
-        }
-        for number in missed + 1..index_of(self.end).div_ceil(FRAGMENT_BYTES) {
-            let Some(place) = self.row.places.get(number) else { return };
-            // If it can't be opened, the read will say why.
-            let Ok(file) = self.core.files.get(place.segment) else { return };
-            let wanted = (self.end - (number * FRAGMENT_BYTES) as u64).next_multiple_of(BLOCK_BYTES as u64);
-            file.prefetch(
-                place.offset..place.offset + fragment_bytes(wanted.min(self.row.data_bytes(number))),
-            );
-        }
     }
 
     /// The piece that was read, and what is left to read.
@@ -226,7 +247,7 @@ impl Reading {
 /// Reads a range. The first piece is read before this returns.
 pub(crate) async fn get(
     core: &Arc<Core>,
-    reads: &Arc<Semaphore>,
+    reads: &Arc<ReadLimits>,
     blob: BlobId,
     range: ByteRange,
 ) -> Result<BlobReader, StorageError> {

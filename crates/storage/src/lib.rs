@@ -14,6 +14,7 @@
 //! block's number, verifies.
 
 mod buffers;
+mod client_load;
 mod commit;
 mod core;
 pub mod datadir;
@@ -31,6 +32,7 @@ mod marker;
 mod options;
 mod pieces;
 mod place;
+mod prefetch;
 mod put;
 mod recover;
 pub mod scan;

@@ -1,28 +1,72 @@
-//! Storing a blob: its body is cut into fragments, which are written as they come; memory holds one of them.
+//! Storing a blob: its body is cut into fragments, which are written in runs, so that concurrent blobs interleave only
+//! in pieces that are worth a seek.
 
 use crate::commit::{Committer, Phase, PutOutcome, Request, SmallBlob, Write};
 use crate::core::Core;
 use crate::format::{FRAGMENT_BYTES, FragmentKind};
 use crate::get;
+use crate::options::StorageOptions;
 use crate::pieces::Pieces;
 use esker_rpc::{BlobBody, PutKind, StorageError};
 use esker_types::BlobId;
 use futures::StreamExt as _;
 use std::sync::Arc;
-use tokio::sync::{AcquireError, Semaphore};
+use std::time::Duration;
+use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout_at};
 
 /// A blob of at most this size is written by the committer: a thread hand-over would cost more than the write.
 const SMALL_BYTES_MAX: u64 = 128 << 10;
+/// The most fragments that wait for the next one. With it, a run holds a shard of 2 MiB and its trailer.
+const HELD_MAX: usize = 8;
+/// So many puts may gather a run at once, in 32 MiB. Others write their fragments one by one.
+const RUNS_MAX: usize = 16;
+/// How long a slow body may keep the memory of a run.
+const GATHER_TIME: Duration = Duration::from_millis(500);
+
+/// Bounds the memory and the threads of one store's puts.
+#[derive(Debug)]
+pub(crate) struct PutLimits {
+    /// One permit for each put that may have a fragment in memory.
+    buffers: Arc<Semaphore>,
+    buffers_max: usize,
+    /// One permit for each put that may hold further ones.
+    runs: Arc<Semaphore>,
+    /// One permit for each thread that may write.
+    writes: Arc<Semaphore>,
+}
+
+impl PutLimits {
+    pub(crate) fn new(options: &StorageOptions) -> PutLimits {
+        let buffers = permits(usize::try_from(options.buffer_bytes).unwrap_or(usize::MAX) / FRAGMENT_BYTES);
+        let buffers_max = buffers.available_permits();
+        let runs = permits((buffers_max / HELD_MAX).min(RUNS_MAX));
+        PutLimits { buffers, buffers_max, runs, writes: permits(options.writes_max) }
+    }
+
+    /// Memory for a run, and when to stop waiting for it to fill. A replica that is alone gets none: it is contiguous anyway,
+    /// and its client's next bytes are hashed while it is written. A shard is complete before it is sent.
+    fn lease(&self, kind: PutKind) -> Option<(OwnedSemaphorePermit, Instant)> {
+        if matches!(kind, PutKind::Replica(_)) && self.buffers.available_permits() + 1 == self.buffers_max {
+            return None;
+        }
+        Some((self.runs.clone().try_acquire_owned().ok()?, Instant::now() + GATHER_TIME))
+    }
+}
+
+/// Fragments that will be written side by side.
+#[derive(Default)]
+struct Run {
+    fragments: Vec<Pieces>,
+    lease: Option<(OwnedSemaphorePermit, Instant)>,
+}
 
 /// What a put needs of its store.
 #[derive(Clone, Copy)]
 pub(crate) struct Putter<'a> {
     pub(crate) core: &'a Arc<Core>,
     pub(crate) committer: &'a Committer,
-    /// One permit for each fragment that may be in memory.
-    pub(crate) buffers: &'a Arc<Semaphore>,
-    /// One permit for each fragment that may be written at a time.
-    pub(crate) writes: &'a Arc<Semaphore>,
+    pub(crate) limits: &'a PutLimits,
 }
 
 /// Runs `job` where blocking is fine.
@@ -32,7 +76,11 @@ pub(crate) async fn blocking<T: Send + 'static>(
     Ok(esker_env::spawn_blocking(job).await?)
 }
 
-fn closed(_: AcquireError) -> StorageError {
+pub(crate) fn permits(count: usize) -> Arc<Semaphore> {
+    Arc::new(Semaphore::new(count.clamp(1, Semaphore::MAX_PERMITS)))
+}
+
+pub(crate) fn closed(_: AcquireError) -> StorageError {
     StorageError::Failed("the store is closed".into())
 }
 
@@ -92,13 +140,22 @@ impl Putter<'_> {
         kind: PutKind,
         mut body: BlobBody,
     ) -> Result<(Box<Write>, Option<SmallBlob>), StorageError> {
-        let permit = self.buffers.clone().acquire_owned().await.map_err(closed)?;
+        let permit = self.limits.buffers.clone().acquire_owned().await.map_err(closed)?;
         let id = self.core.random.u64();
         let requests = self.committer.requests().clone();
         let mut write = Box::new(Write::new(blob, kind, id, requests, &self.core.writes));
-        let mut buffer = Pieces::default();
+        let (mut run, mut buffer) = (Run::default(), Pieces::default());
         let mut total = 0_u64;
-        while let Some(piece) = body.next().await {
+        loop {
+            let next = match &run.lease {
+                Some((_, deadline)) => timeout_at(*deadline, body.next()).await,
+                None => Ok(body.next().await),
+            };
+            let Ok(next) = next else {
+                write = self.flush(write, std::mem::take(&mut run), FragmentKind::Inner).await?;
+                continue;
+            };
+            let Some(piece) = next else { break };
             let mut piece = piece.map_err(|_| StorageError::Aborted)?;
             total += piece.len() as u64;
             if total > kind.bytes_max() {
@@ -106,7 +163,11 @@ impl Putter<'_> {
             }
             while !piece.is_empty() {
                 if buffer.len() == FRAGMENT_BYTES {
-                    (write, buffer) = self.flush(write, FragmentKind::Inner, buffer).await?;
+                    run.fragments.push(std::mem::take(&mut buffer));
+                    run.lease = run.lease.or_else(|| self.limits.lease(kind));
+                    if run.lease.is_none() || run.fragments.len() > HELD_MAX {
+                        write = self.flush(write, std::mem::take(&mut run), FragmentKind::Inner).await?;
+                    }
                 }
                 let count = piece.len().min(FRAGMENT_BYTES - buffer.len());
                 buffer.push(piece.split_to(count));
@@ -115,25 +176,26 @@ impl Putter<'_> {
         if total <= SMALL_BYTES_MAX {
             return Ok((write, Some(SmallBlob { bytes: buffer, _buffer: permit })));
         }
-        (write, _) = self.flush(write, FragmentKind::Last, buffer).await?;
+        run.fragments.push(buffer);
+        write = self.flush(write, run, FragmentKind::Last).await?;
         debug_assert_eq!(write.phase, Phase::Complete);
         Ok((write, None))
     }
 
-    /// Writes the buffer as the next fragment, and returns an empty one.
+    /// Writes a run, whose final fragment is of the kind `end`.
     async fn flush(
         self,
         mut write: Box<Write>,
-        kind: FragmentKind,
-        buffer: Pieces,
-    ) -> Result<(Box<Write>, Pieces), StorageError> {
+        run: Run,
+        end: FragmentKind,
+    ) -> Result<Box<Write>, StorageError> {
         let core = self.core.clone();
-        let permit = self.writes.clone().acquire_owned().await.map_err(closed)?;
+        let permit = self.limits.writes.clone().acquire_owned().await.map_err(closed)?;
         // The job owns the write: if this future is dropped, the write is cleaned up after the job, not during.
         blocking(move || {
-            let _permit = permit;
-            write.append(&core, kind, &buffer.slices())?;
-            Ok((write, Pieces::default()))
+            let _permits = (permit, run.lease);
+            write.append_run(&core, &run.fragments, end)?;
+            Ok(write)
         })
         .await?
     }

@@ -3,12 +3,13 @@
 use crate::commit::{Committer, Request};
 use crate::core::Core;
 use crate::fence::FenceFile;
-use crate::format::{FRAGMENT_BYTES, Record, Tombstone, record::HEADER_BYTES};
+use crate::format::{Record, Tombstone, record::HEADER_BYTES};
+use crate::get::ReadLimits;
 use crate::log::{Log, Purpose, storage_error};
 use crate::maintain::{self, CompactReport, ScrubReport, SegmentFacts};
 use crate::options::{Components, IndexStart, StorageOptions};
 use crate::place::StoreParts;
-use crate::put::{Putter, blocking};
+use crate::put::{PutLimits, Putter, blocking};
 use crate::recover::{self, OpenError, OpenReport};
 use crate::{fence, get, telemetry};
 use async_trait::async_trait;
@@ -19,7 +20,6 @@ use esker_rpc::{
 };
 use esker_types::{BlobId, ByteRange, Fence};
 use std::sync::Arc;
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 /// How many blobs one request to the committer deletes.
@@ -34,10 +34,8 @@ const DELETE_BATCH: usize = 256;
 pub struct SegmentStore {
     core: Arc<Core>,
     committer: Committer,
-    /// One permit for each fragment on its way to the disk.
-    buffers: Arc<Semaphore>,
-    reads: Arc<Semaphore>,
-    writes: Arc<Semaphore>,
+    puts: PutLimits,
+    reads: Arc<ReadLimits>,
     /// Held while a segment is compacted: one at a time.
     compaction: tokio::sync::Mutex<()>,
 }
@@ -78,16 +76,13 @@ impl SegmentStore {
             Ok(())
         })?;
         log.prepare().map_err(OpenError::Prepare)?;
-        let buffers = usize::try_from(options.buffer_bytes).unwrap_or(usize::MAX) / FRAGMENT_BYTES;
-        let buffers = Arc::new(Semaphore::new(buffers.clamp(1, Semaphore::MAX_PERMITS)));
-        let at_once = |max: usize| Arc::new(Semaphore::new(max.clamp(1, Semaphore::MAX_PERMITS)));
-        let (reads, writes) = (at_once(options.reads_max), at_once(options.writes_max));
+        let (puts, reads) = (PutLimits::new(&options), Arc::new(ReadLimits::new(&options)));
         let damaged = report.damaged_segments.clone();
         let core = Arc::new(Core::new(parts, options, recovered.index, log, damaged));
         core.adopt_new_segments();
         let committer = Committer::spawn(core.clone()).map_err(OpenError::Thread)?;
         let compaction = tokio::sync::Mutex::new(());
-        Ok((SegmentStore { core, committer, buffers, reads, writes, compaction }, report))
+        Ok((SegmentStore { core, committer, puts, reads, compaction }, report))
     }
 
     /// Seals the open segment and makes the index durable, so that the next start reads neither. Puts in
@@ -181,8 +176,7 @@ impl SegmentStore {
         kind: PutKind,
         body: BlobBody,
     ) -> Result<u64, StorageError> {
-        let SegmentStore { core, committer, buffers, writes, .. } = self;
-        let putter = Putter { core, committer, buffers, writes };
+        let putter = Putter { core: &self.core, committer: &self.committer, limits: &self.puts };
         putter.put(blob, kind, body).await
     }
 }

@@ -4,7 +4,7 @@ use super::request::{Abandoned, Reply};
 use super::{Move, Phase, PutOutcome, Retraction, SmallBlob, Write};
 use crate::core::Core;
 use crate::format::record::HEADER_BYTES;
-use crate::format::{FragmentKind, Record, Tombstone};
+use crate::format::{Record, Tombstone};
 use crate::index::{BlobRow, Changes, Location};
 use crate::log::{OpenSegment, Pin, Purpose, storage_error};
 use crate::telemetry;
@@ -83,7 +83,7 @@ impl<'a> CommitBatch<'a> {
     }
 
     pub(super) fn put_small(&mut self, mut write: Box<Write>, data: &SmallBlob, reply: Reply<PutOutcome>) {
-        match write.append(self.core, FragmentKind::Last, &data.bytes.slices()) {
+        match write.append_only(self.core, &data.bytes) {
             Ok(()) => self.put(write, None, reply),
             Err(error) => refuse(reply, error),
         }

@@ -7,10 +7,11 @@ use crate::format::record::fragment_bytes;
 use crate::format::{FRAGMENT_BYTES, Fragment, FragmentKind, Record};
 use crate::index::{BlobRow, Location};
 use crate::log::{Pin, Purpose, storage_error};
+use crate::pieces::Pieces;
 use esker_rpc::{Headroom, PutKind, StorageError};
 use esker_types::BlobId;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, PoisonError};
 
 /// How far a put has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,6 +55,13 @@ impl Drop for WriteToken {
     }
 }
 
+/// A fragment that is ready to be written.
+struct Encoded<'a> {
+    fragment: Fragment,
+    checksums: Vec<u8>,
+    data: Vec<&'a [u8]>,
+}
+
 /// A put in progress. Dropping it before it is settled makes the blob not exist.
 #[derive(Debug)]
 pub(crate) struct Write {
@@ -75,39 +83,78 @@ impl Write {
         Write { blob, kind, id, length: 0, phase: Phase::Receiving, places, pins, requests, token }
     }
 
-    /// Writes the next fragment, whose data is in these slices. Blocks on the disk.
-    pub(crate) fn append(
+    /// Writes the next fragments side by side; `end` is the kind of the final one. Blocks on the disk.
+    pub(crate) fn append_run(
         &mut self,
         core: &Core,
-        kind: FragmentKind,
-        data: &[&[u8]],
+        run: &[Pieces],
+        end: FragmentKind,
     ) -> Result<(), StorageError> {
-        core.check_writable()?;
+        let encoded = run.iter().enumerate().map(|(at, data)| {
+            let kind = if at + 1 == run.len() { end } else { FragmentKind::Inner };
+            self.encode(self.places.len() + at, kind, data)
+        });
+        let encoded = encoded.collect::<Result<Vec<_>, _>>()?;
+        let alone = core.appending.lock().unwrap_or_else(PoisonError::into_inner);
+        let written = encoded.iter().try_fold(0, |_, fragment| self.append(core, fragment))?;
+        drop(alone);
+        self.start_writeback(written);
+        Ok(())
+    }
+
+    /// Writes a blob's only fragment, without waiting for the runs of others.
+    pub(crate) fn append_only(&mut self, core: &Core, data: &Pieces) -> Result<(), StorageError> {
+        let written = self.append(core, &self.encode(0, FragmentKind::Last, data)?)?;
+        self.start_writeback(written);
+        Ok(())
+    }
+
+    fn start_writeback(&self, end: u64) {
+        if let Some(pin) = self.pins.last() {
+            pin.segment().start_writeback(end);
+        }
+    }
+
+    fn encode<'a>(
+        &self,
+        number: usize,
+        kind: FragmentKind,
+        data: &'a Pieces,
+    ) -> Result<Encoded<'a>, StorageError> {
         let too_long = |_| StorageError::TooLong;
-        let length = data.iter().map(|slice| slice.len()).sum::<usize>();
         let fragment = Fragment {
             blob: self.blob,
             write: self.id,
-            number: u16::try_from(self.places.len()).map_err(too_long)?,
+            number: u16::try_from(number).map_err(too_long)?,
             kind,
-            length: u32::try_from(length).map_err(too_long)?,
+            length: u32::try_from(data.len()).map_err(too_long)?,
         };
-        let checksums = fragment.encode_checksums(data);
+        let data = data.slices();
+        Ok(Encoded { fragment, checksums: fragment.encode_checksums(&data), data })
+    }
+
+    /// Returns where the record ends in its segment.
+    fn append(&mut self, core: &Core, encoded: &Encoded<'_>) -> Result<u64, StorageError> {
+        core.check_writable()?;
+        core.clients.add(1);
+        let Encoded { fragment, checksums, data } = encoded;
+        let length = u64::from(fragment.length);
         let purpose = match self.kind {
             PutKind::Shard(Headroom::Background) => Purpose::Coding,
             PutKind::Shard(Headroom::Upload) | PutKind::Replica(_) => Purpose::Data,
         };
-        let slot = core.log.reserve(purpose, fragment_bytes(length as u64))?;
-        if kind == FragmentKind::Last {
+        let slot = core.log.reserve(purpose, fragment_bytes(length))?;
+        if fragment.kind == FragmentKind::Last {
             self.phase = Phase::Complete;
         }
-        let result = slot.write(Record::Fragment(fragment), &checksums, data);
+        let result = slot.write_cached(Record::Fragment(*fragment), checksums, data);
         self.places.push(Location { segment: slot.pin.segment().number, offset: slot.offset });
-        self.length += length as u64;
+        self.length += length;
         if !self.pins.iter().any(|pin| Arc::ptr_eq(pin.segment(), slot.pin.segment())) {
             self.pins.push(slot.pin);
         }
-        result.map_err(|error| storage_error(&error))
+        result.map_err(|error| storage_error(&error))?;
+        Ok(slot.offset + fragment_bytes(length))
     }
 
     /// The index row of the complete write.

@@ -28,6 +28,14 @@ impl OpenSegment {
         self.page_cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Notes that records are written up to `end`, and starts them towards the disk. Blocks while the disk's queue is full.
+    pub(crate) fn start_writeback(&self, end: u64) {
+        let ready = self.page_cache().wrote(end);
+        if let Some(range) = ready {
+            self.file.start_writeback(range);
+        }
+    }
+
     /// The records written so far, by offset.
     pub(crate) fn entries(&self) -> Vec<Entry> {
         let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -72,6 +80,13 @@ pub(crate) struct Slot {
 impl Slot {
     /// Writes the record, with its data in these slices. After an error the space is lost, and holds anything.
     pub(crate) fn write(&self, record: Record, checksums: &[u8], data: &[&[u8]]) -> DiskResult<()> {
+        self.write_cached(record, checksums, data)?;
+        self.pin.segment().start_writeback(self.offset + record.bytes());
+        Ok(())
+    }
+
+    /// The same, but the caller [starts the writeback](OpenSegment::start_writeback), once for several records.
+    pub(crate) fn write_cached(&self, record: Record, checksums: &[u8], data: &[&[u8]]) -> DiskResult<()> {
         let segment = self.pin.segment();
         let header: [u8; HEADER_BYTES] = record.encode(segment.salt, self.offset);
         let parts: Vec<IoSlice<'_>> =
@@ -79,10 +94,6 @@ impl Slot {
         segment.file.write_vectored_at(&parts, self.offset)?;
         let entry = Entry { record, offset: self.offset };
         segment.entries.lock().unwrap_or_else(PoisonError::into_inner).push(entry);
-        let ready = segment.page_cache().wrote(self.offset + record.bytes());
-        if let Some(range) = ready {
-            segment.file.start_writeback(range);
-        }
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Background work: compaction, which gives space back, and scrubbing, which finds damage before it is needed.
 
 mod compact;
+mod facts;
 mod plan;
 mod progress;
 mod run;
@@ -11,6 +12,7 @@ pub use plan::{SegmentFacts, plan};
 pub use scrub::{Round, ScrubReport};
 
 pub(crate) use compact::compact;
+pub(crate) use facts::{Allocations, facts};
 pub(crate) use progress::Progress;
-pub(crate) use run::{facts, publish, run};
+pub(crate) use run::{publish, run};
 pub(crate) use scrub::scrub;

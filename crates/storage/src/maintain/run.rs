@@ -2,36 +2,13 @@
 
 use super::{Round, SegmentFacts, plan};
 use crate::core::Core;
-use crate::index::SegmentState;
 use crate::store::SegmentStore;
 use crate::telemetry;
-use esker_env::{DiskResult, RateLimit};
+use esker_env::RateLimit;
 use esker_types::BlobId;
 use std::collections::HashSet;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
-
-/// What planning needs to know of the sealed segments.
-pub(crate) fn facts(core: &Core) -> DiskResult<Vec<SegmentFacts>> {
-    let sealed: Vec<_> = core
-        .index
-        .usages()
-        .iter()
-        .filter(|(_, usage)| usage.state == SegmentState::Sealed)
-        .map(|(number, usage)| (*number, *usage))
-        .collect();
-    let mut facts = Vec::new();
-    for (number, usage) in sealed {
-        let allocated_bytes = match core.files.get(number) {
-            Ok(file) => file.allocated_bytes()?,
-            Err(error) if error.is_not_found() => continue,
-            Err(error) => return Err(error),
-        };
-        let (live_bytes, tombstone_bytes) = (usage.live_bytes, usage.tombstone_bytes);
-        facts.push(SegmentFacts { number, allocated_bytes, live_bytes, tombstone_bytes });
-    }
-    Ok(facts)
-}
 
 /// Publishes the gauges, and returns how many bytes are dead.
 #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]

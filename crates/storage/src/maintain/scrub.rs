@@ -3,14 +3,18 @@
 //! In order of blob ids: they start with a time, so this is nearly the order in which the blobs were written.
 
 use crate::core::Core;
+use crate::format::FileHeader;
 use crate::get;
+use crate::index::{BlobRow, SegmentState};
 use crate::put::blocking;
+use crate::recover::{heal_header, read_header};
 use crate::telemetry;
 use esker_env::RateLimit;
 use esker_kv::KvError;
 use esker_rpc::StorageError;
 use esker_types::BlobId;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
+use tokio::time::Instant;
 
 const PAGE: usize = 64;
 
@@ -49,9 +53,9 @@ pub(crate) async fn scrub(
 ) -> Result<ScrubReport, StorageError> {
     let mut report = ScrubReport::default();
     while report.bytes < bytes_max && report.round == Round::Ongoing {
-        let (worker, left) = (core.clone(), bytes_max - report.bytes);
+        let (worker, left, began) = (core.clone(), bytes_max - report.bytes, Instant::now());
         let page = blocking(move || scrub_page(&worker, left)).await??;
-        throttle.pay(page.bytes).await;
+        core.clients.rest(began, page.bytes, throttle).await;
         report.add(page);
     }
     metrics::counter!(telemetry::SCRUB_BYTES).increment(report.bytes);
@@ -69,6 +73,25 @@ impl ScrubReport {
     }
 }
 
+/// Mends the headers of a blob's segments, which a start does only for the newest. The blob has verified, which proves that
+/// the files are the ones that the index describes.
+fn check_headers(core: &Core, row: &BlobRow) {
+    for number in row.places.iter().map(|place| place.segment) {
+        let is_due = core.scrubbed_headers.lock().unwrap_or_else(PoisonError::into_inner).insert(number);
+        if !is_due || core.check_writable().is_err() {
+            continue;
+        }
+        let usage = core.index.usages().get(&number).copied();
+        // A sync of an open segment could consume an error that the committer must see.
+        if let Some(usage) = usage.filter(|usage| usage.state == SegmentState::Sealed)
+            && let Ok(file) = core.files.get(number)
+        {
+            let header = FileHeader { identity: core.identity, number, salt: usage.salt };
+            heal_header(&*file, &read_header(&*file).unwrap_or_default(), header);
+        }
+    }
+}
+
 fn scrub_page(core: &Core, bytes_max: u64) -> Result<ScrubReport, StorageError> {
     let mut report = ScrubReport::default();
     let position = core.index.scrub_position().map_err(|error| failed(&error))?;
@@ -82,7 +105,7 @@ fn scrub_page(core: &Core, bytes_max: u64) -> Result<ScrubReport, StorageError> 
         report.blobs += 1;
         report.bytes += info.length;
         let verified = match core.index.row(info.blob)? {
-            Some(row) => get::verify(core, info.blob, &row),
+            Some(row) => get::verify(core, info.blob, &row).map(|()| check_headers(core, &row)),
             None => continue,
         };
         match verified {
@@ -98,6 +121,7 @@ fn scrub_page(core: &Core, bytes_max: u64) -> Result<ScrubReport, StorageError> 
     let finished = blobs.len() < PAGE && last == blobs.last().map(|info| info.blob);
     if finished {
         report.round = Round::Finished;
+        core.scrubbed_headers.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
     let position = last.filter(|_| !finished);
     core.index.set_scrub_position(position).map_err(|error| failed(&error))?;

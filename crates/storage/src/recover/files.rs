@@ -14,29 +14,52 @@ use esker_env::{DiskFile, DiskResult, EntryKind, OpenMode};
 use std::path::Path;
 use std::sync::Arc;
 
+/// Files that an index of another history describes wrongly are among the newest, so their headers are always read.
+const NEWEST: usize = 256;
+/// The footer of a segment of whole fragments fits into so many bytes.
+const TAIL_BYTES: u64 = 64 << 10;
+
+/// Whose headers are read. Each costs a seek.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Headers {
+    All,
+    /// All but those of older segments that the index knows as sealed, at their present length.
+    Doubtful,
+}
+
 /// A segment file that can be read.
 #[derive(Debug)]
 pub(super) struct Found {
     pub(super) number: u64,
     pub(super) salt: u64,
+    /// Whether the salt comes from the index, without a look at the file.
+    pub(super) is_assumed: bool,
 }
 
 /// The segment files, by number.
 pub(super) fn find_segments(
     parts: &StoreParts,
     index: &Index,
+    headers: Headers,
     report: &mut OpenReport,
 ) -> Result<Vec<Found>, OpenError> {
     let mut segments = Vec::new();
-    for entry in parts.disk.list(&parts.place.segments)? {
+    let entries = parts.disk.list(&parts.place.segments)?;
+    for (at, entry) in entries.iter().enumerate() {
         let Some(number) = segment_number(&entry.name).filter(|_| entry.kind == EntryKind::File) else {
             continue;
         };
         let path = segment_path(&parts.place.segments, number);
+        let sealed = index.usages().get(&number).copied().filter(|usage| usage.state == SegmentState::Sealed);
+        if let Some(usage) = sealed.filter(|_| headers == Headers::Doubtful && at + NEWEST < entries.len())
+            && parts.disk.metadata(&path)?.is_some_and(|file| file.len == usage.file_bytes)
+        {
+            segments.push(Found { number, salt: usage.salt, is_assumed: true });
+            continue;
+        }
         let file = parts.disk.open(&path, OpenMode::ReadWrite)?;
-        let mut bytes = vec![0; usize::try_from(FILE_HEADER_BYTES).unwrap_or_default()];
-        let read = file.read_at(&mut bytes, 0)?;
-        let salt = match FileHeader::decode(&bytes[..read]) {
+        let bytes = read_header(&*file)?;
+        let salt = match FileHeader::decode(&bytes) {
             Ok(header) if header.identity != parts.place.identity || header.number != number => {
                 return Err(OpenError::Foreign(path));
             }
@@ -53,8 +76,8 @@ pub(super) fn find_segments(
         match salt {
             Some(salt) => {
                 let identity = parts.place.identity;
-                heal_header(&*file, &bytes[..read], FileHeader { identity, number, salt });
-                segments.push(Found { number, salt });
+                heal_header(&*file, &bytes, FileHeader { identity, number, salt });
+                segments.push(Found { number, salt, is_assumed: false });
             }
             None => {
                 tracing::error!(path = %path.display(), "the segment's header can't be read; it is left alone");
@@ -66,8 +89,23 @@ pub(super) fn find_segments(
     Ok(segments)
 }
 
+/// As much of a segment's header as the file has.
+pub(crate) fn read_header(file: &dyn DiskFile) -> DiskResult<Vec<u8>> {
+    let mut bytes = vec![0; usize::try_from(FILE_HEADER_BYTES).unwrap_or_default()];
+    let read = file.read_at(&mut bytes, 0)?;
+    bytes.truncate(read);
+    Ok(bytes)
+}
+
+/// The entries of a valid footer. They lie before the trailer that locates them, so both are fetched in one request.
+fn footer_entries(file: &dyn DiskFile, number: u64, salt: u64) -> DiskResult<Option<Vec<Entry>>> {
+    let length = file.len()?;
+    file.prefetch(length.saturating_sub(TAIL_BYTES)..length);
+    Ok(read_footer(&file, number, salt)?.map(|(_, entries)| entries))
+}
+
 /// Writes both copies of a header again if one is damaged, so that the other is never the last.
-fn heal_header(file: &dyn DiskFile, found: &[u8], header: FileHeader) {
+pub(crate) fn heal_header(file: &dyn DiskFile, found: &[u8], header: FileHeader) {
     let wanted = header.encode();
     if found == wanted {
         return;
@@ -92,7 +130,7 @@ fn salt_elsewhere(file: &dyn DiskFile, index: &Index, number: u64) -> DiskResult
 
 /// The records of a sealed segment: those of its footer, or, if that is damaged, those that a scan finds.
 pub(crate) fn entries_of(file: &dyn DiskFile, number: u64, salt: u64) -> DiskResult<Vec<Entry>> {
-    if let Some((_, entries)) = read_footer(&file, number, salt)? {
+    if let Some(entries) = footer_entries(file, number, salt)? {
         return Ok(entries);
     }
     let mut scan = Scan::new(file, salt)?;
@@ -114,7 +152,7 @@ pub(super) fn stage_segment(
     let path = segment_path(&parts.place.segments, found.number);
     let file = parts.disk.open(&path, OpenMode::ReadWrite)?;
     let mut usage = Usage { state: SegmentState::Sealed, ..Usage::open(found.salt) };
-    if let Some((_, entries)) = read_footer(&&*file, found.number, found.salt)? {
+    if let Some(entries) = footer_entries(&*file, found.number, found.salt)? {
         for entry in &entries {
             stage.add(found.number, entry, DataState::Whole)?;
             usage.tombstone_bytes += tombstone_bytes(entry);

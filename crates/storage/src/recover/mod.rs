@@ -10,8 +10,8 @@ mod settle;
 mod stage;
 mod unproven;
 
-pub(crate) use files::entries_of;
-use files::{Found, find_segments};
+use files::{Found, Headers, find_segments};
+pub(crate) use files::{entries_of, heal_header, read_header};
 use settle::Settled;
 use stage::StagedRecords;
 
@@ -131,7 +131,7 @@ pub(crate) struct Recovered {
 pub(crate) fn read(parts: &StoreParts, start: IndexStart) -> Result<Recovered, OpenError> {
     let mut index = Index::open(parts.engine.clone(), parts.place.keyspaces.clone())?;
     let mut report = OpenReport::default();
-    let found = find_segments(parts, &index, &mut report)?;
+    let mut found = find_segments(parts, &index, Headers::Doubtful, &mut report)?;
     let known = found.iter().map(|found| found.number).chain(report.damaged_segments.iter().copied());
     let highest = known.chain(index.usages().keys().copied()).max().max(index.highest_segment());
     let nothing_found = found.is_empty() && report.damaged_segments.is_empty();
@@ -143,6 +143,11 @@ pub(crate) fn read(parts: &StoreParts, start: IndexStart) -> Result<Recovered, O
     // Without segments there is nothing to rebuild from: the store is new, unless the rebuild was asked for.
     if report.rebuilt.is_some() && (!found.is_empty() || start == IndexStart::Rebuild) {
         tracing::warn!(reason = ?report.rebuilt, "rebuilding the blob index");
+        if found.iter().any(|found| found.is_assumed) {
+            // With a wrong salt, a segment would seem to hold no records.
+            report.damaged_segments.clear();
+            found = find_segments(parts, &index, Headers::All, &mut report)?;
+        }
         if let Some(roster) = parts.roster.as_ref().filter(|_| report.may_have_lost()) {
             // Before the rows are gone that tell: after a crash nothing else would.
             roster.mark_lacking()?;
@@ -210,7 +215,7 @@ fn rebuild_reason(
         IndexStart::Recover => (!complete).then_some(RebuildReason::Missing),
     };
     for (number, usage) in index.usages().iter() {
-        let file = found.iter().find(|found| found.number == *number);
+        let file = found.binary_search_by_key(number, |found| found.number).ok().map(|at| &found[at]);
         if file.is_none() && !report.damaged_segments.contains(number) {
             report.missing_segments.push(*number);
         }

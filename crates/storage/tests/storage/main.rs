@@ -17,4 +17,5 @@ mod power;
 mod recovery;
 mod repair;
 mod retired;
+mod seeks;
 mod support;
