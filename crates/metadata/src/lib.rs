@@ -27,7 +27,7 @@ mod types;
 mod tests;
 
 pub use export::{RowBatches, export_rows, salvage};
-pub use network::{GroupBatches, export_from, export_moment};
+pub use network::{Departure, GroupBatches, export_from, export_moment};
 pub use node::{
     Components, Formation, GroupStatus, HistoryError, METRICS, MemberStatus, MetadataHandle, MetadataNode,
     RaftPlane, Remedy, Role, Runtime, Settings, StartError,

@@ -6,6 +6,7 @@ mod blobs;
 pub mod control;
 mod directory;
 pub mod grpc;
+pub mod index_disks;
 pub mod listing;
 pub mod losses;
 pub mod metadata;

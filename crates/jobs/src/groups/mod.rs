@@ -62,7 +62,9 @@ impl LeaderJob for GroupUpkeep {
                 return Ok(());
             }
             let (mut nodes, mut processes) = (Vec::new(), BTreeSet::new());
-            for (id, record) in view.nodes() {
+            let superseded = esker_rpc::index_disks::superseded(view.nodes());
+            let eligible = || view.nodes().iter().filter(|(id, _)| !superseded.contains(id));
+            for (id, record) in eligible() {
                 let (info, liveness) = (&record.info, self.liveness.of(*id).unwrap_or_default());
                 if record.state == NodeState::Active
                     && info.roles.has(NodeRole::Metadata)
@@ -74,9 +76,14 @@ impl LeaderJob for GroupUpkeep {
                     nodes.push(Candidate { id: *id, domain, is_up: !liveness.is_down() });
                 }
             }
-            let present = view.nodes().iter().filter(|(_, record)| record.takes_part());
+            let present = eligible().filter(|(_, record)| record.takes_part());
             let members = present.filter(|(_, record)| record.info.roles.has(NodeRole::Metadata)).count();
-            let voters = usize::from(view.settings().voters.get());
+            let mut voters = usize::from(view.settings().voters.get());
+            let mut wanted = view.raft_groups().further.iter().flat_map(|(_, entry)| &entry.wanted);
+            if wanted.any(|node| superseded.contains(node)) {
+                // Data disks give up even the seats that no index disk is left to take.
+                voters = voters.min(members.max(1));
+            }
             let mut groups = view.raft_groups().clone();
             for _ in 0..STEPS_MAX {
                 let planner = Planner::new(&nodes, members, &groups, voters);

@@ -11,6 +11,8 @@ pub(crate) enum ReplicaRole {
     Stays,
     /// It keeps its replica until it is removed, and its vote until another node can take it.
     Leaves,
+    /// A data disk beside index disks. It keeps its vote only until all nodes that stay are ready, however few they are.
+    Superseded,
     /// It has no replica any more. Its seat among the voters stays until another node can take it: fewer voters
     /// would survive fewer failures, and lose what only the others had.
     Lost,
@@ -94,6 +96,10 @@ impl Situation {
     /// The situation of a further group, which only these nodes should have (scale 1). Other voters keep their seats until
     /// those can take them, and then leave.
     pub(crate) fn limited_to(mut self, wanted: &[NodeId]) -> Situation {
+        // The plan of the group takes it off data disks.
+        for listed in self.nodes.values_mut().filter(|listed| listed.role == ReplicaRole::Superseded) {
+            listed.role = ReplicaRole::Stays;
+        }
         for (node, listed) in self.nodes.iter_mut().filter(|(node, _)| !wanted.contains(node)) {
             listed.role = match listed.role {
                 _ if !self.voters.contains(node) => ReplicaRole::Gone,
@@ -144,7 +150,7 @@ impl Situation {
 fn moved(now: &Situation) -> BTreeMap<NodeId, String> {
     let listed = now.members.iter().filter_map(|(node, known)| {
         let Listed { address, role, .. } = now.nodes.get(node)?;
-        let takes_part = matches!(role, ReplicaRole::Stays | ReplicaRole::Leaves);
+        let takes_part = matches!(role, ReplicaRole::Stays | ReplicaRole::Leaves | ReplicaRole::Superseded);
         (takes_part && !address.is_empty() && address != known).then(|| (*node, address.clone()))
     });
     listed.collect()
@@ -195,7 +201,12 @@ fn candidates(now: &Situation) -> [BTreeSet<NodeId>; 4] {
         let stays = now.nodes.get(node).is_some_and(|listed| listed.role == ReplicaRole::Stays);
         stays && !now.voters.contains(node) && now.is_ready(*node)
     });
-    [voters(ReplicaRole::Stays), able.collect(), voters(ReplicaRole::Leaves), voters(ReplicaRole::Lost)]
+    let mut leaving = voters(ReplicaRole::Leaves);
+    let mut staying = now.nodes.iter().filter(|(_, listed)| listed.role == ReplicaRole::Stays).peekable();
+    if staying.peek().is_none() || !staying.all(|(node, _)| now.is_ready(*node)) {
+        leaving.extend(voters(ReplicaRole::Superseded));
+    }
+    [voters(ReplicaRole::Stays), able.collect(), leaving, voters(ReplicaRole::Lost)]
 }
 
 /// How many of `count` nodes vote: an odd number, since an even one more would take one more vote to decide, and survive

@@ -58,7 +58,24 @@ fn settle(now: &mut Situation) -> Vec<Step> {
     steps
 }
 
-use ReplicaRole::{Gone, Leaves, Lost, Stays};
+use ReplicaRole::{Gone, Leaves, Lost, Stays, Superseded};
+
+#[test]
+fn data_disks_keep_all_seats_filled_until_every_index_disk_is_ready() {
+    for index_disks in [&[6][..], &[6, 7], &[6, 7, 8]] {
+        let data_disks = [1, 2, 3, 4, 5];
+        let mut nodes = data_disks.map(|node| (node, Superseded)).to_vec();
+        nodes.extend(index_disks.iter().map(|node| (*node, Stays)));
+        let mut now = situation(&[&data_disks, index_disks].concat(), &data_disks, &nodes);
+        now.voters_max = 5;
+        now.caught_up.remove(&NodeId(6));
+        settle(&mut now);
+        assert_eq!(now.voters.len(), 5);
+        now.caught_up.insert(NodeId(6));
+        settle(&mut now);
+        assert_eq!(now.voters, ids(index_disks));
+    }
+}
 
 #[test]
 fn two_nodes_vote_and_then_an_odd_number() {

@@ -16,9 +16,12 @@ use crate::types::TypeConfig;
 const LAG_MAX: u64 = 1000;
 
 /// What the cluster wants of a node.
-fn role(record: &NodeRecord) -> ReplicaRole {
+fn role(node: NodeId, record: &NodeRecord, superseded: &BTreeSet<NodeId>) -> ReplicaRole {
     let has_role = record.info.roles.has(NodeRole::Metadata);
     match record.state {
+        NodeState::Active | NodeState::Draining if has_role && superseded.contains(&node) => {
+            ReplicaRole::Superseded
+        }
         NodeState::Active if has_role => ReplicaRole::Stays,
         NodeState::Draining if has_role => ReplicaRole::Leaves,
         NodeState::Active | NodeState::Draining | NodeState::Lost => ReplicaRole::Lost,
@@ -39,10 +42,11 @@ pub(crate) fn situation(
     let membership = metrics.membership_config.membership();
     let configs = membership.get_joint_config();
     let voters: BTreeSet<NodeId> = configs.last()?.iter().copied().map(NodeId).collect();
+    let superseded = esker_rpc::index_disks::superseded(&topology.nodes);
     let listed = |(node, record): &(NodeId, NodeRecord)| {
         let NodeRecord { info, .. } = record;
         let domain = [info.zone.clone(), info.host.clone()];
-        (*node, Listed { role: role(record), address: info.address.clone(), domain })
+        (*node, Listed { role: role(*node, record, &superseded), address: info.address.clone(), domain })
     };
     Some(Situation {
         own,

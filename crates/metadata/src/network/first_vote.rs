@@ -33,6 +33,9 @@ use crate::types::{LogId, Peer, TypeConfig, Vote};
 
 /// Refuses a candidate if another voter has a longer log, as long as this node has not caught up with a leader.
 pub(super) async fn check(group: &Group, candidate: &VoteRequest<TypeConfig>) -> Result<(), Status> {
+    if group.settings().departure.as_ref().is_some_and(|it| it.outdates(group.id(), candidate.last_log_id)) {
+        return Err(Status::failed_precondition("the candidate has missed a change of the members"));
+    }
     // Who asks with an empty log only asks: nobody is elected with one.
     if candidate.last_log_id.is_none() || group.has_caught_up() {
         return Ok(());

@@ -5,6 +5,7 @@ mod client;
 mod commit_notices;
 mod conditions;
 mod convert;
+mod departure;
 mod divergence;
 mod export;
 mod fetch_rows;
@@ -20,6 +21,7 @@ mod take_snapshot;
 
 pub(crate) use client::NetworkFactory;
 pub(crate) use conditions::{Conditions, Room};
+pub use departure::Departure;
 pub use export::export_from;
 pub(crate) use fetch_rows::fetch_rows;
 pub(crate) use first_vote::stand_when_whole;

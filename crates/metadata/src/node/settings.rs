@@ -73,6 +73,8 @@ pub struct Settings {
     pub engine_is_new: bool,
     /// Whether the log is an empty one in place of one that was lost. The start then waits for all other members.
     pub log_is_lost: bool,
+    /// What the node promised when it last deleted its replicas.
+    pub departure: Option<crate::Departure>,
     /// The current time according to an operator. It confirms the clock while the two agree.
     pub confirmed_time: Option<Timestamp>,
     /// Jumps of the clock up to this length are confirmed at once.
@@ -122,6 +124,7 @@ impl Settings {
             known_nodes: BTreeMap::new(),
             engine_is_new: false,
             log_is_lost: false,
+            departure: None,
             confirmed_time: None,
             expected_downtime: Duration::ZERO,
 

@@ -135,11 +135,11 @@ impl MetadataNode {
         }
         let groups = self.groups.clone();
         // The last handle to the log may go with them, and wait for its disk.
-        let _ = tokio::task::spawn_blocking(move || groups.clear()).await;
+        let _ = esker_env::spawn_blocking(move || groups.clear()).await;
         std::mem::take(&mut self.runtime).end().await;
         let engine = Arc::clone(&self.engine);
         // The last handles to the log and the engine go with this value.
-        let synced = tokio::task::spawn_blocking(move || engine.sync()).await;
+        let synced = esker_env::spawn_blocking(move || engine.sync()).await;
         synced.unwrap_or_else(|_| Err(KvError::Closed { doing: "sync".into() }))
     }
 }
