@@ -2,21 +2,27 @@
 //! since they add up.
 
 use metrics::{Gauge, Label};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{PoisonError, RwLock};
 
-/// Belongs to the process, like the recorder.
-static DISKS: OnceLock<Vec<PathBuf>> = OnceLock::new();
+/// Directories, and the disk that each belongs to. Belongs to the process, like the recorder.
+static DISKS: RwLock<BTreeMap<PathBuf, String>> = RwLock::new(BTreeMap::new());
 
-/// Names the disks of the process, before any of their nodes starts. Only the first call counts.
+/// Names the disks of the process, before any of their nodes starts.
 pub fn label_disks(disks: Vec<PathBuf>) {
-    let _ = DISKS.set(disks);
+    disks.into_iter().for_each(|disk| label_directory(&disk, &disk));
+}
+
+/// Attributes a directory to a disk's node, even if it is on another disk.
+pub fn label_directory(dir: &Path, disk: &Path) {
+    DISKS.write().unwrap_or_else(PoisonError::into_inner).insert(dir.to_owned(), disk.display().to_string());
 }
 
 /// A gauge of the node that owns the file or directory at `path`. It has the label `disk` only in a process with `--disk`.
 pub fn node_gauge(name: &'static str, path: &Path, labels: impl IntoIterator<Item = Label>) -> Gauge {
-    let disk = DISKS.get().and_then(|disks| disks.iter().filter(|disk| path.starts_with(disk)).max());
-    let disk = disk.map(|disk| Label::new("disk", disk.display().to_string()));
+    let disks = DISKS.read().unwrap_or_else(PoisonError::into_inner);
+    let disk = path.ancestors().find_map(|dir| disks.get(dir)).map(|disk| Label::new("disk", disk.clone()));
     metrics::gauge!(name, labels.into_iter().chain(disk).collect::<Vec<Label>>())
 }
 

@@ -9,7 +9,7 @@
 mod catalogue;
 mod disks;
 
-pub use disks::{label_disks, node_gauge};
+pub use disks::{label_directory, label_disks, node_gauge};
 
 /// How a metric moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

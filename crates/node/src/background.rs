@@ -12,8 +12,10 @@ use esker_gateway::Gateway;
 use esker_jobs::{
     FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, NetworkSinks, UserJobComponents,
 };
+use esker_rpc::transport::NodeAddress;
 use esker_storage::NodeStore;
 use esker_types::{BlobId, GroupId, NodeId, NodeRole};
+use std::collections::BTreeSet;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -72,7 +74,7 @@ impl BackgroundWork {
             damage,
             load: access.load(world),
             is_voter: Box::new(move || {
-                replicas.as_ref().is_some_and(|replicas| replicas.votes(GroupId::DIRECTORY))
+                replicas.get().is_some_and(|replicas| replicas.votes(GroupId::DIRECTORY))
             }),
         };
         let mut chosen = background_settings(settings);
@@ -131,10 +133,22 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
         Some(members) => members.len(),
         None => peers.max(cluster.disk_node.as_ref().map_or(0, |node| node.others.len() + 1)),
     };
-    let expected = match founders > 0 && !cluster.roles.has(NodeRole::Storage) {
+    let expected = match (cluster.roles.has(NodeRole::Storage), &cluster.disk_node) {
+        // Only index disks are founders. The other servers probably have as many data disks as this one.
+        (false, Some(node)) => {
+            let servers: BTreeSet<_> = node
+                .others
+                .iter()
+                .chain([&node.address])
+                .map(|it| NodeAddress::parse(it).process())
+                .collect();
+            NonZeroUsize::new(
+                servers.len() * settings.disks.as_ref().map_or(1, |disks| disks.data_disks().len()),
+            )
+        }
         // The nodes that form the cluster keep no data, and storage nodes join later.
-        true => Some(NonZeroUsize::from(cluster.new_cluster.replicas)),
-        false => NonZeroUsize::new(founders),
+        (false, None) if founders > 0 => Some(NonZeroUsize::from(cluster.new_cluster.replicas)),
+        _ => NonZeroUsize::new(founders),
     };
     let (feeds, defaults) = (FeedTiming::default(), JobSettings::default());
     JobSettings {

@@ -15,7 +15,7 @@ use esker_index::command::{
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetGroupLoad, GetLoss, ListIdentities};
 use esker_index::records::{LossState, StripeRecord};
-use esker_metadata::{GroupBatches, MetadataHandle, RowBatches, export_moment};
+use esker_metadata::{GroupBatches, RowBatches, export_moment};
 use esker_rpc::transport::Network;
 use esker_rpc::{
     BackupReply, BackupRequest, BlobInfo, BlobReader, BlobStore, ControlError, LossStep, Proposer,
@@ -41,7 +41,7 @@ pub(crate) struct BackupService {
     pub(crate) cluster: ClusterId,
     pub(crate) proposer: Proposer,
     /// None without the metadata role.
-    pub(crate) replicas: Option<MetadataHandle>,
+    pub(crate) replicas: crate::replica::ReplicaSlot,
     pub(crate) views: ViewHandle,
     pub(crate) network: Network,
     pub(crate) blobs: Arc<dyn BlobStore>,
@@ -278,11 +278,11 @@ impl BackupService {
             (group, all.iter().filter(|(node, _)| may_lead(node)).cloned().collect())
         };
         let others = groups.open().into_iter().filter(|group| !skipped.contains(group)).map(others).collect();
-        export_moment(self.replicas.as_ref(), self.network.clone(), &others).await.map_err(unavailable)
+        export_moment(self.replicas.get().as_ref(), self.network.clone(), &others).await.map_err(unavailable)
     }
 
     async fn directory_rows(&self, view: &ClusterView) -> Result<RowBatches, ControlError> {
-        if let Some(replicas) = &self.replicas {
+        if let Some(replicas) = self.replicas.get() {
             return replicas.export(GroupId::DIRECTORY).await.map_err(unavailable);
         }
         let mut failure = unavailable("no metadata node is known");

@@ -18,9 +18,10 @@ use esker_client::api::cluster::status::Status;
 use esker_kv::{Engine, Options};
 use esker_metadata::{MetadataHandle, Peer, Remedy};
 use esker_storage::DataDir;
-use esker_types::{ClusterId, NodeId, NodeRole};
+use esker_types::{ClusterId, NodeId};
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -45,23 +46,39 @@ pub(crate) fn open(
     dir: &DataDir,
     others: &[String],
 ) -> Result<(Arc<dyn Engine>, IndexState), StartError> {
-    let path = dir.kv();
+    open_at(settings, &dir.kv(), Some(dir.node()), others)
+}
+
+/// Opens an engine that has no replica, and so can always be rebuilt. Blocks.
+pub(crate) fn open_cache(
+    settings: &Settings,
+    path: &Path,
+) -> Result<(Arc<dyn Engine>, IndexState), StartError> {
+    open_at(settings, path, None, &[])
+}
+
+/// `replica` is the node whose replica is in the engine, if there is one.
+fn open_at(
+    settings: &Settings,
+    path: &Path,
+    replica: Option<NodeId>,
+    others: &[String],
+) -> Result<(Arc<dyn Engine>, IndexState), StartError> {
     let whole = Options::default();
     let options = Options {
         cache_bytes: settings.share_of(whole.cache_bytes),
         memtable_bytes: settings.share_of(whole.memtable_bytes),
         write_buffer_bytes: settings.share_of(whole.write_buffer_bytes),
     };
-    let open = || esker_kv::open(settings.engine, &path, &options);
-    let has_replica = settings.cluster.roles.has(NodeRole::Metadata);
+    let open = || esker_kv::open(settings.engine, path, &options);
     let replace = |damage: &dyn Display| {
         tracing::error!(%damage, "the index is corrupt; rebuilding it from other nodes. Check the disk");
-        esker_kv::put_aside(&path)?;
+        esker_kv::put_aside(path)?;
         open()
     };
     let engine = match open() {
         Err(damage) if damage.is_damage() => {
-            if has_replica && others.is_empty() {
+            if replica.is_some() && others.is_empty() {
                 let is_alone = settings.cluster.endpoint.is_none();
                 let remedy = if is_alone { Remedy::RestoreBackup } else { Remedy::Unknown };
                 return Err(StartError::IndexDamaged { damage, remedy });
@@ -71,9 +88,9 @@ pub(crate) fn open(
         opened => {
             let engine = opened?;
             let is_only_voter =
-                || others.is_empty() || Remedy::by_rows(&*engine, dir.node()) == Remedy::RestoreBackup;
+                |node| others.is_empty() || Remedy::by_rows(&*engine, node) == Remedy::RestoreBackup;
             // Not at any start: after a power cut all nodes start, and each may know of one corrupt block.
-            let is_due = || is_restarted(settings) && !(has_replica && is_only_voter());
+            let is_due = || is_restarted(settings) && !replica.is_some_and(is_only_voter);
             match engine.damage().filter(|_| is_due()) {
                 Some(damage) => {
                     drop(engine);
@@ -83,7 +100,7 @@ pub(crate) fn open(
             }
         }
     };
-    let state = if esker_kv::is_aside(&path)? { IndexState::Begun } else { IndexState::Whole };
+    let state = if esker_kv::is_aside(path)? { IndexState::Begun } else { IndexState::Whole };
     Ok((engine, state))
 }
 
@@ -130,15 +147,14 @@ struct Voter {
 pub(crate) async fn rebuild_due(
     engine: &dyn Engine,
     node: NodeId,
-    replicas: Option<&MetadataHandle>,
+    replica: impl Fn() -> Option<MetadataHandle>,
     peers: &dyn Peers,
     address_book: &AddressBook,
 ) {
     while engine.damage().is_none() {
         tokio::time::sleep(PAUSE).await;
     }
-    let Some(replicas) = replicas else { return };
-    loop {
+    while let Some(replicas) = replica() {
         let sets = replicas.voter_sets();
         let others: Vec<NodeId> = sets.iter().flatten().copied().filter(|voter| *voter != node).collect();
         if all_can_spare(node, &sets, &serving(peers, &address_book.all(), &others).await) {

@@ -13,6 +13,8 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 const PAUSE: Duration = Duration::from_millis(500);
+/// Longer than an election takes.
+const STALE: Duration = Duration::from_secs(10);
 
 /// Finds metadata nodes for a node that is none.
 pub(crate) struct Directory {
@@ -35,9 +37,16 @@ impl Directory {
             let found =
                 view.inspect(|view| self.metadata.learn(view.raft_groups())).as_deref().map(metadata_nodes);
             let changed = match found {
-                Some(nodes) => {
-                    self.tell(nodes);
-                    views.changed().await
+                Some(mut nodes) => {
+                    self.tell(nodes.clone());
+                    // The index may have moved to other disks while this node was cut off.
+                    if self.views.age().is_some_and(|age| age > STALE) {
+                        let mut met = self.members_met().await;
+                        met.retain(|member| !nodes.contains(member));
+                        nodes.append(&mut met);
+                        self.tell(nodes);
+                    }
+                    timeout(STALE, views.changed()).await.unwrap_or(Ok(()))
                 }
                 None => {
                     self.tell(self.members_met().await);

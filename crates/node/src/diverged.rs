@@ -35,5 +35,5 @@ pub(crate) async fn report_failure(
             tracing::error!(%error, "can't mark the directory: disable automatic restarts of this node");
         }
     }
-    report.send_replace(why);
+    report.send_replace(Some(why.unwrap_or_else(|| "the replica is gone".to_owned())));
 }

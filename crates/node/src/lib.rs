@@ -7,6 +7,7 @@ mod admission;
 pub mod background;
 pub mod backup_service;
 mod backup_suspects;
+pub mod blob_index;
 pub mod certificates;
 pub mod clock;
 pub mod control;
@@ -35,6 +36,9 @@ mod register;
 #[cfg(test)]
 mod register_tests;
 pub mod rejoin;
+pub mod replica;
+mod replica_host;
+mod replica_keeper;
 pub mod root;
 pub mod settings;
 pub mod stand_in;

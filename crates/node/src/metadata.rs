@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 /// What the metadata role is made of.
 pub(crate) struct MetadataParts {
-    pub(crate) wal: Wal,
+    pub(crate) wal: Arc<Wal>,
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) network: Network,
     /// None for a node without peers.
@@ -44,6 +44,7 @@ pub(crate) async fn start(
     chosen.engine_is_new = index == IndexState::Begun;
     chosen.full_segment_age_max = Some(std::time::Duration::from_secs(5));
     chosen.log_is_lost = damaged_log::is_lost(&*world.disk, dir)?;
+    chosen.departure = crate::replica::departure(&*world.disk, dir.path())?;
     chosen.confirmed_time = settings.confirmed_time;
     chosen.expected_downtime = settings.expected_downtime;
     if settings.confirmed_time.is_some_and(|time| !esker_index::clock::agree(time, world.clock.now())) {
@@ -62,8 +63,7 @@ pub(crate) async fn start(
     chosen.disk_reserve_bytes = settings.free_space().bytes(space);
     world.hooks.tune_metadata(&mut chosen);
     let peers = incoming.map(|incoming| RaftPlane { network, incoming });
-    let components =
-        esker_metadata::Components { wal: Arc::new(wal), engine, clock: world.clock.clone(), peers };
+    let components = esker_metadata::Components { wal, engine, clock: world.clock.clone(), peers };
     let node = MetadataNode::start(components, chosen).await;
     let node = node.map_err(|error| damaged_log::with_file(error, &*world.disk, dir))?;
     damaged_log::forget(&*world.disk, dir)?;

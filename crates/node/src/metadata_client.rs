@@ -3,15 +3,14 @@
 use crate::address_book::AddressBook;
 use crate::directory::Directory;
 use crate::forming::Settled;
-use crate::metadata;
 use crate::node_network::Others;
 use crate::open_stores::World;
-
+use crate::pending_services::LateMetadata;
+use crate::replica::{ReplicaSlot, Routed, Serving};
 use crate::unjoined_node::UnjoinedNode;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
 use esker_env::{Clock, Load};
 use esker_jobs::RaftMembers;
-use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
 use esker_rpc::{Metadata, Proposer};
@@ -27,7 +26,9 @@ use tokio_util::sync::CancellationToken;
 pub struct MetadataClient {
     pub(crate) metadata: Arc<dyn Metadata>,
     /// This node's own replicas; none without the metadata role.
-    pub(crate) replicas: Option<MetadataHandle>,
+    pub(crate) replicas: ReplicaSlot,
+    /// The replicas of other nodes, if this one may be without its own.
+    pub(crate) remote: Option<Arc<dyn Metadata>>,
     /// The cluster's time, as near as it is known here.
     pub clock: Arc<dyn Clock>,
     /// The topology.
@@ -55,49 +56,59 @@ impl RemoteParts {
 }
 
 /// The members of group 0 as this node's replica knows them.
-pub(crate) struct GroupMembers(Option<MetadataHandle>);
+pub(crate) struct GroupMembers(ReplicaSlot);
 
 impl RaftMembers for GroupMembers {
     fn contains(&self, node: NodeId) -> bool {
-        let Some(replicas) = &self.0 else { return true };
+        let Some(replicas) = self.0.get() else { return true };
         let status = replicas.status(GroupId::DIRECTORY);
         status.map_or(true, |status| status.voters.contains(&node) || status.learners.contains(&node))
     }
 }
 
 impl MetadataClient {
-    pub(crate) fn start(
-        unjoined_node: &UnjoinedNode,
-        settled: &Settled,
-        own: Option<&MetadataNode>,
-        world: &World,
-    ) -> MetadataClient {
-        match own {
-            Some(own) => MetadataClient::here(unjoined_node, own.handle().clone(), world),
-            None => MetadataClient::elsewhere(&RemoteParts::of(unjoined_node, settled)),
-        }
+    /// For a node that always has its replica.
+    pub(crate) fn here(unjoined_node: &UnjoinedNode, own: Arc<Serving>) -> MetadataClient {
+        // Nodes without replicas may ask this one from now on.
+        unjoined_node.clock.open(own.clock.clone());
+        unjoined_node.metadata.open(own.served.clone());
+        let access = MetadataClient::over(own.own.clone(), own.clock.clone());
+        access.replicas.set(Some(own));
+        access
     }
 
-    fn here(unjoined_node: &UnjoinedNode, replicas: MetadataHandle, world: &World) -> MetadataClient {
-        let (metadata, clock) = (world.hooks.own_metadata(&replicas), replicas.group_clock());
-        // Nodes without replicas may ask this one from now on.
-        unjoined_node.clock.open(clock.clone());
-        unjoined_node.metadata.open(world.hooks.served_metadata(Arc::new(replicas.local())));
-        let mut access = MetadataClient::over(metadata, clock);
-        let (dir, disk) = (unjoined_node.dir.clone(), world.disk.clone());
-        access.go_on(metadata::remember_begin(replicas.clone(), dir, disk));
-        access.replicas = Some(replicas);
+    /// For a node that may gain or give up its replica.
+    pub(crate) fn anywhere(
+        unjoined_node: &UnjoinedNode,
+        settled: &Settled,
+        own: Option<Arc<Serving>>,
+    ) -> MetadataClient {
+        let slot = ReplicaSlot::default();
+        slot.set(own);
+        let access = MetadataClient::routed(&RemoteParts::of(unjoined_node, settled), slot.clone());
+        let substitute: Arc<dyn Metadata> =
+            Arc::new(LateMetadata::closed("this node has no replica of the index"));
+        unjoined_node.clock.open(access.clock.clone());
+        unjoined_node.metadata.open(Arc::new(Routed { slot, part: |it| it.served.clone(), substitute }));
         access
     }
 
     pub(crate) fn elsewhere(parts: &RemoteParts) -> MetadataClient {
+        MetadataClient::routed(parts, ReplicaSlot::default())
+    }
+
+    fn routed(parts: &RemoteParts, slot: ReplicaSlot) -> MetadataClient {
         let (members, known) = watch::channel(Vec::new());
         let metadata = RemoteMetadata::new(parts.network.clone(), known);
         // The directory was marked after the groups had reached it. Until somebody answers, the gateway would believe that there
         // are no users yet, and take them for strangers.
         let metadata = Arc::new(metadata.at_level(parts.dir.level()));
-        let clock = metadata.clock();
-        let mut access = MetadataClient::over(metadata.clone(), clock);
+        let (remote, clock): (Arc<dyn Metadata>, Arc<dyn Clock>) = (metadata.clone(), metadata.clock());
+        let mut access = MetadataClient::over(
+            Arc::new(Routed { slot: slot.clone(), part: |it| it.own.clone(), substitute: remote.clone() }),
+            Arc::new(Routed { slot: slot.clone(), part: |it| it.clock.clone(), substitute: clock }),
+        );
+        (access.replicas, access.remote) = (slot, Some(remote));
         let directory = Directory {
             cluster: parts.cluster,
             node: parts.dir.node(),
@@ -115,7 +126,7 @@ impl MetadataClient {
         let stop = CancellationToken::new();
         let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
         let tasks = vec![tokio::spawn(keeper.run(stop.clone()))];
-        MetadataClient { metadata, replicas: None, clock, views, tasks, stop }
+        MetadataClient { metadata, replicas: ReplicaSlot::default(), remote: None, clock, views, tasks, stop }
     }
 
     /// What this node proposes and asks for itself.
@@ -126,10 +137,9 @@ impl MetadataClient {
     /// Detects client load by the process's gateway and this node's logs.
     pub fn load(&self, world: &World) -> Load {
         let load = Load::of_requests(world.client_requests.clone());
-        let Some(replicas) = self.replicas.clone() else { return load };
-        let logs = replicas.clone();
-        load.with_writes(move || replicas.object_writes())
-            .with_logs(move |group| logs.status(group).ok()?.last_log_index)
+        let (replicas, logs) = (self.replicas.clone(), self.replicas.clone());
+        load.with_writes(move || replicas.get().map_or(0, |replicas| replicas.object_writes()))
+            .with_logs(move |group| logs.get()?.status(group).ok()?.last_log_index)
     }
 
     /// The members of the Raft groups.

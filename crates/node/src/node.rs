@@ -10,12 +10,13 @@ use crate::forming::Settled;
 use crate::identity_key::{InForce, KeyKeeper};
 use crate::index_scrub::IndexScrub;
 use crate::key_ring::{RingKeeper, RingWatch};
-use crate::metadata;
 use crate::metadata_client::MetadataClient;
 use crate::node_network::Others;
 use crate::open_stores::{self, Opened, Words, World};
 use crate::proposals::{Proposals, node_info};
 use crate::register::Registrar;
+use crate::replica_host::{self, ReplicaHost, Stores};
+use crate::replica_keeper::ReplicaKeeper;
 use crate::root::{Agreement, OwnKeys, RootRow, Settling};
 use crate::settings::Settings;
 use crate::start_error::StartError;
@@ -27,12 +28,12 @@ use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, Stor
 use esker_env::{Clock, Load};
 use esker_gateway::IdentityKeys;
 use esker_kv::Engine;
-use esker_metadata::MetadataNode;
 use esker_rpc::{AdminApi, BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
 use esker_types::NodeRole;
 use futures::future::LocalBoxFuture;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -42,10 +43,10 @@ pub const DAMAGE_ROOM: usize = 1024;
 /// A running node, but for its gateway.
 pub struct Node {
     unjoined_node: UnjoinedNode,
-    /// None if the node is only a gateway.
+    /// That of the blob index, or else of the replica. None if the node is only a gateway.
     pub engine: Option<Arc<dyn Engine>>,
     scrub: Option<IndexScrub>,
-    metadata: Option<MetadataNode>,
+    host: Arc<ReplicaHost>,
     access: MetadataClient,
     load: Load,
     /// None without the storage role.
@@ -58,7 +59,6 @@ pub struct Node {
     background: BackgroundWork,
     identity_key: InForce,
     root_keys: RootRow,
-    failure: Option<watch::Receiver<Option<String>>>,
     gone: watch::Receiver<Option<Dismissal>>,
 }
 
@@ -94,7 +94,10 @@ impl Node {
             let open = move || open_stores::roles(&settings, &words, &world, &dir, &others);
             esker_env::spawn_blocking(open).await??
         };
-        let Opened { engine, index, wal, storage } = opened;
+        let Opened { engine, external, index, wal, storage } = opened;
+        let stores = wal.zip(engine.clone()).map(|(wal, engine)| Stores { wal: Arc::new(wal), engine });
+        let shared_engine = engine.filter(|_| external.is_none());
+        let engine = external.or_else(|| shared_engine.clone());
         let scrub =
             |engine| IndexScrub::start(engine, settings.maintenance_bytes_per_second, !others.is_empty());
         let scrub = engine
@@ -106,29 +109,41 @@ impl Node {
         let peers = Others(unjoined_node.network.clone());
         let known_nodes = damaged_index::helpers(index, &peers, &others, settled.cluster).await;
         let incoming = unjoined_node.services.as_mut().and_then(|services| services.raft.take());
-        let metadata = match (wal, &engine) {
-            (Some(wal), Some(engine)) => {
-                let (engine, network) = (engine.clone(), unjoined_node.network.clone());
-                let parts = metadata::MetadataParts { wal, engine, network, incoming, index, known_nodes };
-                Some(metadata::start(settings, world, &unjoined_node.dir, settled, parts).await?)
-            }
-            _ => None,
-        };
-        damaged_index::forget(index, &unjoined_node.dir).await?;
-        let mut access = MetadataClient::start(&unjoined_node, settled, metadata.as_ref(), world);
-        let failure = access.replicas.clone().map(|replicas| {
-            let ((report, reported), dir) =
-                (tokio::sync::watch::channel(None), unjoined_node.dir.path().to_owned());
-            access.go_on(crate::diverged::report_failure(replicas, world.disk.clone(), dir, report));
-            reported
+        let host = Arc::new(ReplicaHost {
+            settings: settings.clone(),
+            world: world.clone(),
+            dir: unjoined_node.dir.clone(),
+            network: unjoined_node.network.clone(),
+            settled: settled.clone(),
+            shared_engine,
+            connections: incoming.map(replica_host::relay),
+            failure: watch::Sender::default(),
+            running: Mutex::default(),
         });
+        if let Some(stores) = stores {
+            host.start(stores, index, known_nodes).await?;
+        }
+        damaged_index::forget(index, &unjoined_node.dir).await?;
+        let is_data_disk = settings.cluster.disk_node.is_some() && storage.is_some();
+        let has_role = Arc::new(AtomicBool::new(host.replica().is_some()));
+        let mut access = match host.replica() {
+            Some(own) if !is_data_disk => MetadataClient::here(&unjoined_node, own),
+            own => MetadataClient::anywhere(&unjoined_node, settled, own),
+        };
         let served = storage.clone().map(|storage| world.hooks.storage(storage));
         if let Some(storage) = &served {
             let (offered, dir) = (unjoined_node.storage.clone(), unjoined_node.dir.clone());
             crate::lost_fences::offer(storage.clone(), offered, world.disk.clone(), dir, &mut access)?;
         }
-        let registrar =
-            Arc::new(registrar(&unjoined_node, settled, settings, world, &access, storage.as_ref())?);
+        let registrar = Arc::new(registrar(
+            &unjoined_node,
+            settled,
+            settings,
+            world,
+            &access,
+            storage.as_ref(),
+            has_role.clone(),
+        )?);
         let is_restart = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
         tokio::select! {
             taken = take_in(&unjoined_node, settled, settings, world, &registrar) => taken?,
@@ -204,6 +219,12 @@ impl Node {
             damage,
         };
         let background = BackgroundWork::start(parts, settings, settled, world);
+        if let Some(remote) = access.remote.clone().filter(|_| settings.cluster.roles.has(NodeRole::Metadata))
+        {
+            let (host, slot, registrar) = (host.clone(), access.replicas.clone(), registrar.clone());
+            let background = background.background.clone();
+            access.go_on(ReplicaKeeper { host, slot, remote, registrar, has_role, background }.run());
+        }
         let liveness = background.background.liveness();
         let census = Census { proposer: access.proposer(world), nodes: nodes.clone(), liveness };
         let report = Report::new(Sources {
@@ -255,7 +276,7 @@ impl Node {
             unjoined_node,
             engine,
             scrub,
-            metadata,
+            host,
             access,
             storage,
             blobs,
@@ -264,7 +285,6 @@ impl Node {
             background,
             identity_key,
             root_keys,
-            failure,
             gone,
         })
     }
@@ -345,7 +365,7 @@ impl Node {
 
     /// What can end the node from within.
     pub fn ends(&self) -> Ends {
-        Ends::Node { failure: self.failure.clone(), gone: self.gone.clone() }
+        Ends::Node { failure: self.host.failure.subscribe(), gone: self.gone.clone() }
     }
 
     /// Waits until the node should restart to rebuild its index.
@@ -353,8 +373,15 @@ impl Node {
         Box::pin(async move {
             let Some(engine) = &self.engine else { return std::future::pending().await };
             let UnjoinedNode { dir, network, address_book, .. } = &self.unjoined_node;
-            let (replicas, peers) = (self.access.replicas.as_ref(), Others(network.clone()));
-            damaged_index::rebuild_due(&**engine, dir.node(), replicas, &peers, address_book).await;
+            let replica = || self.host.replica().map(|replica| replica.handle.clone());
+            damaged_index::rebuild_due(
+                &**engine,
+                dir.node(),
+                replica,
+                &Others(network.clone()),
+                address_book,
+            )
+            .await;
         })
     }
 
@@ -366,12 +393,12 @@ impl Node {
     /// Hands leadership over, leaves the network, and closes what is on disk.
     pub fn close(self) -> LocalBoxFuture<'static, Result<(), StartError>> {
         Box::pin(async move {
-            let Node { unjoined_node, engine, scrub, metadata, access, storage, .. } = self;
+            let Node { unjoined_node, engine, scrub, host, access, storage, .. } = self;
             drop(scrub);
             access.stop().await?;
-            if let Some(metadata) = metadata {
-                metadata.shutdown().await?;
-            }
+            let stores = host.stop().await?;
+            // Closing the log waits for its disk.
+            esker_env::spawn_blocking(move || drop(stores)).await?;
             if let Some(services) = unjoined_node.services {
                 services.stop.cancel();
                 services.serving.await?;
@@ -395,13 +422,18 @@ fn registrar(
     world: &World,
     access: &MetadataClient,
     storage: Option<&Arc<NodeStore>>,
+    has_replica: Arc<AtomicBool>,
 ) -> Result<Registrar, StartError> {
     let space = world.disk.space(unjoined_node.dir.path()).map_err(DataDirError::Disk)?;
     let (cluster, storage) = (settings.cluster.clone(), storage.cloned());
     let info = move || {
         // A disk that fails makes the node's share of the data smaller.
         let disks = storage.as_ref().and_then(|storage| storage.capacity_bytes().ok());
-        node_info(&cluster, disks.unwrap_or(space.total_bytes))
+        let mut info = node_info(&cluster, disks.unwrap_or(space.total_bytes));
+        if !has_replica.load(Ordering::Relaxed) {
+            info.roles = cluster.roles_without(NodeRole::Metadata);
+        }
+        info
     };
     Ok(Registrar {
         cluster: settled.cluster,

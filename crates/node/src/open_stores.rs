@@ -6,6 +6,7 @@ use crate::hooks::{Hooks, NoHooks};
 use crate::settings::{Settings, WithoutData};
 use crate::start_error::StartError;
 use crate::unfinished::{is_half_recovered, is_half_restored};
+use crate::{blob_index, replica};
 use esker_cluster::ErasureMemory;
 use esker_env::{Clock, Disk, DiskSpace, OsDisk, OsRandom, Random};
 use esker_kv::Engine;
@@ -74,7 +75,9 @@ pub struct Words {
 pub struct Opened {
     /// None if no role needs it.
     pub engine: Option<Arc<dyn Engine>>,
-    /// What the engine has.
+    /// The engine of the blob index, if that is on an index disk.
+    pub external: Option<Arc<dyn Engine>>,
+    /// What the data directory's engine has.
     pub index: IndexState,
     /// The log of the metadata role.
     pub wal: Option<Wal>,
@@ -103,7 +106,8 @@ pub fn data_dir(settings: &Settings, world: &World) -> Result<Arc<DataDir>, Star
         );
     }
     let roles = settings.cluster.roles;
-    if !roles.has(NodeRole::Metadata) && dir.is_formed(&*world.disk)? {
+    let is_absent = replica::is_absent(&*world.disk, system_dir).map_err(DataDirError::Disk)?;
+    if !roles.has(NodeRole::Metadata) && !is_absent && dir.is_formed(&*world.disk)? {
         return Err(StartError::RoleDropped { role: "metadata", what: "replicas of the index" });
     }
     let has_data = has_files(&*world.disk, &dir.segments(), "seg")?
@@ -139,7 +143,8 @@ pub fn roles(
 ) -> Result<Opened, StartError> {
     let disk = &world.disk;
     let roles: NodeRoles = settings.cluster.roles;
-    let (metadata, storage) = (roles.has(NodeRole::Metadata), roles.has(NodeRole::Storage));
+    let is_absent = replica::is_absent(&**disk, dir.path()).map_err(DataDirError::Disk)?;
+    let (metadata, storage) = (roles.has(NodeRole::Metadata) && !is_absent, roles.has(NodeRole::Storage));
     if is_half_recovered(&**disk, dir.path()).map_err(DataDirError::Disk)? {
         return Err(StartError::HalfRecovered(dir.path().to_owned()));
     }
@@ -151,39 +156,87 @@ pub fn roles(
         }
         damaged_log::check_mounted(&**disk, dir)?;
     }
+    let mut opened =
+        Opened { engine: None, external: None, index: IndexState::Whole, wal: None, storage: None };
     if !metadata && !storage {
-        return Ok(Opened { engine: None, index: IndexState::Whole, wal: None, storage: None });
+        return Ok(opened);
     }
     log_margins(settings, &**disk);
-    let (engine, index) = match &world.engine {
-        Some(engine) => (engine.clone(), IndexState::Whole),
-        None => damaged_index::open(settings, dir, others)?,
-    };
-    let mut words = words.clone();
-    if index == IndexState::Begun {
-        words.index = IndexStart::Rebuild;
+    blob_index::move_out(settings, &**disk, dir).map_err(DataDirError::Disk)?;
+    if is_absent && blob_index::has_moved_out(&**disk, dir).map_err(DataDirError::Disk)? {
+        purge_replica(&**disk, dir, None)?;
     }
-    let open = || log(world, dir, &*engine);
-    let wal = match metadata {
-        true if damaged_log::is_replaceable(others, Remedy::by_rows(&*engine, dir.node())) => Some(
-            damaged_log::open(&**disk, dir, &*engine, tuned_log_options(world, dir).segment_bytes, open)?,
-        ),
-        true => Some(open()?),
-        false => None,
+    let external = blob_index::external(settings, dir.node());
+    let open_blobs = |engine: &Arc<dyn Engine>, state| {
+        let index = if state == IndexState::Begun { IndexStart::Rebuild } else { words.index };
+        disks(settings, &Words { index, ..words.clone() }, world, dir, engine).map(Arc::new)
+    };
+    if metadata || external.is_none() {
+        let (engine, index) = match &world.engine {
+            Some(engine) => (engine.clone(), IndexState::Whole),
+            None if metadata => damaged_index::open(settings, dir, others)?,
+            None => damaged_index::open_cache(settings, &dir.kv())?,
+        };
+        if metadata {
+            opened.wal = Some(replica_log(world, dir, &*engine, index, others)?);
+        } else if is_absent {
+            purge_replica(&**disk, dir, Some(&*engine))?;
+        }
+        if storage && external.is_none() {
+            blob_index::move_back(&**disk, dir, &*engine)?;
+            opened.storage = Some(open_blobs(&engine, index)?);
+        }
+        (opened.engine, opened.index) = (Some(engine), index);
+    }
+    if let Some(path) = external {
+        // Damage on the index disk casts no doubt on the segments, so an empty engine is all that is needed.
+        let (engine, _) = damaged_index::open_cache(settings, &path)?;
+        esker_kv::remove_aside(&path)?;
+        opened.storage = Some(open_blobs(&engine, IndexState::Whole)?);
+        opened.external = Some(engine);
+    }
+    Ok(opened)
+}
+
+/// Deletes what is left of a replica that is marked as absent. `shared` is the directory's engine, if it has the blob index.
+pub(crate) fn purge_replica(
+    disk: &dyn Disk,
+    dir: &DataDir,
+    shared: Option<&dyn Engine>,
+) -> Result<(), StartError> {
+    // A killed process may have left the mark unsynced.
+    disk.sync_dir(dir.path())
+        .and_then(|()| replica::empty_dir(disk, &dir.wal()))
+        .map_err(DataDirError::Disk)?;
+    match shared {
+        Some(engine) => replica::drop_keyspaces(engine, |name| !blob_index::has_keyspace(name))?,
+        None => replica::empty_dir(disk, &dir.kv()).map_err(DataDirError::Disk)?,
+    }
+    Ok(())
+}
+
+fn replica_log(
+    world: &World,
+    dir: &DataDir,
+    engine: &dyn Engine,
+    index: IndexState,
+    others: &[String],
+) -> Result<Wal, StartError> {
+    let disk = &world.disk;
+    let open = || log(world, dir, engine);
+    let wal = match damaged_log::is_replaceable(others, Remedy::by_rows(engine, dir.node())) {
+        true => damaged_log::open(&**disk, dir, engine, tuned_log_options(world, dir).segment_bytes, open)?,
+        false => open()?,
     };
     // Without its rows, a log that is empty looks like that of a new node. This one has voted.
     if index == IndexState::Begun
-        && wal.as_ref().is_some_and(|wal| wal.state(GroupId::DIRECTORY.0).vote.is_none())
+        && wal.state(GroupId::DIRECTORY.0).vote.is_none()
         && dir.is_formed(&**disk)?
         && !damaged_log::is_lost(&**disk, dir)?
     {
         return Err(StartError::LogGone { path: dir.wal(), remedy: Remedy::Unknown });
     }
-    let storage = match storage {
-        true => Some(Arc::new(disks(settings, &words, world, dir, &engine)?)),
-        false => None,
-    };
-    Ok(Opened { engine: Some(engine), index, wal, storage })
+    Ok(wal)
 }
 
 /// Says where less space counts as free than the file system has.

@@ -11,7 +11,6 @@ use esker_cluster::background::{Background, NodeLiveness, unwritable_groups};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_gateway::{Health, Probe};
 use esker_index::query::GetGroupSummary;
-use esker_metadata::MetadataHandle;
 use esker_rpc::{Metadata, MetadataExt as _};
 use esker_storage::NodeStore;
 use esker_types::{FormatLevel, GroupId, NodeId};
@@ -36,7 +35,7 @@ pub struct NodeProbe {
     /// The topology.
     pub views: ViewHandle,
     /// None without the metadata role.
-    pub replicas: Option<MetadataHandle>,
+    pub replicas: crate::replica::ReplicaSlot,
     /// None without the storage role.
     pub(crate) storage: Option<Arc<NodeStore>>,
     pub(crate) background: Arc<Background>,
@@ -63,7 +62,7 @@ impl NodeProbe {
         if let Some(why) = self.rivals.refusal() {
             return Err(why);
         }
-        if let Some(replicas) = &self.replicas {
+        if let Some(replicas) = self.replicas.get() {
             let status = replicas.status(GroupId::DIRECTORY).map_err(|error| error.to_string())?;
             if status.leader.is_none() {
                 return Err("the metadata group has no leader".to_owned());
@@ -94,7 +93,7 @@ impl NodeProbe {
 
     fn update_gauges(&self) {
         let Some(view) = self.views.latest() else { return };
-        let group = self.replicas.as_ref().and_then(|replicas| replicas.status(GroupId::DIRECTORY).ok());
+        let group = self.replicas.get().and_then(|replicas| replicas.status(GroupId::DIRECTORY).ok());
         let voters = group.map(|group| group.voters).unwrap_or_default();
         metrics::gauge!(HOSTS_WITH_MAJORITY).set(host_majorities(&view, &voters).len() as f64);
     }
@@ -256,9 +255,9 @@ impl Probe for ConsoleProbe {
             node.update_gauges();
         }
         let node = self.node();
-        let replicas = node.as_ref().and_then(|node| node.replicas.as_ref());
+        let replicas = node.as_ref().and_then(|node| node.replicas.get());
         let buckets = match replicas {
-            Some(replicas) => self.buckets.text(replicas).await,
+            Some(replicas) => self.buckets.text(&replicas).await,
             None => String::new(),
         };
         (self.metrics)() + &buckets

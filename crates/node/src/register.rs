@@ -10,7 +10,6 @@ use crate::stop::Dismissal;
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_index::command::RegisterNode;
 use esker_index::outcome::Refusal;
-use esker_metadata::MetadataHandle;
 use esker_rpc::{ControlError, Hello, JoinStage};
 use esker_types::{ClusterId, FormatLevel, NodeId, NodeInfo, NodeState};
 use std::sync::Arc;
@@ -36,7 +35,7 @@ pub(crate) struct Registrar {
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) address_book: Arc<AddressBook>,
     /// This node's own replicas; none without the metadata role.
-    pub(crate) replicas: Option<MetadataHandle>,
+    pub(crate) replicas: crate::replica::ReplicaSlot,
     pub(crate) waiting: Arc<Waiting>,
 }
 
@@ -152,7 +151,7 @@ impl Registrar {
 
     /// Where another node is now: the topology may be out of date, and unreadable while too many nodes have moved.
     fn meet(&self, hello: &Hello) {
-        if let (Some(replicas), Some(cluster)) = (&self.replicas, hello.cluster)
+        if let (Some(replicas), Some(cluster)) = (self.replicas.get(), hello.cluster)
             && cluster == self.cluster
             && !hello.address.is_empty()
         {

@@ -64,7 +64,7 @@ impl World {
             views: self.views.clone(),
             peers: Arc::new(Nobody),
             address_book: Arc::new(address_book),
-            replicas: None,
+            replicas: crate::replica::ReplicaSlot::default(),
             waiting: Arc::new(Waiting::default()),
         }
     }

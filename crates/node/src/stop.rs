@@ -9,8 +9,8 @@ use tokio::sync::watch;
 pub enum Ends {
     /// What ends a single node.
     Node {
-        /// Becomes `Some` when a metadata replica has failed; none without the metadata role.
-        failure: Option<watch::Receiver<Option<String>>>,
+        /// Becomes `Some` when a metadata replica has failed.
+        failure: watch::Receiver<Option<String>>,
         /// Becomes `Some` when the cluster has given the node up.
         gone: watch::Receiver<Option<Dismissal>>,
     },
@@ -36,7 +36,6 @@ pub async fn failure(ends: &mut Ends) -> StartError {
         Ends::Disks(disks) => return StartError::NoDiskLeft(disks.exhausted().await),
     };
     let failed = async {
-        let Some(failure) = failure else { return std::future::pending().await };
         let failed = failure.wait_for(Option::is_some).await;
         failed.ok().and_then(|failed| failed.clone())
     };

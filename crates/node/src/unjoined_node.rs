@@ -13,8 +13,8 @@ use esker_cluster::Dial;
 use esker_rpc::transport::{
     Accepted, ClusterSecret, Connect, Incoming, Listener, Network, NodeTls, PlainCalls, Switchboard,
 };
-use esker_storage::DataDir;
-use esker_types::FormatLevel;
+use esker_storage::{DataDir, DataDirError};
+use esker_types::{FormatLevel, NodeRole};
 use futures::future::LocalBoxFuture;
 use std::sync::Arc;
 use tokio::task::JoinHandle;
@@ -202,6 +202,13 @@ fn on_disk(settings: &Settings, world: &World) -> Result<Found, StartError> {
     let dir = open_stores::data_dir(settings, world)?;
     crate::diverged::check(&*world.disk, &dir)?;
     let cluster = &settings.cluster;
+    if cluster.disk_node.is_some() && dir.affiliation().cluster().is_none() {
+        // A data disk that joins gets a replica only if one is needed. Every founder votes at first.
+        let is_absent =
+            matches!(cluster.beginning, Beginning::Join(_)) && cluster.roles.has(NodeRole::Storage);
+        let mark = if is_absent { crate::replica::mark_absent } else { crate::replica::mark_present };
+        mark(&*world.disk, dir.path()).map_err(DataDirError::Disk)?;
+    }
     let address = cluster.address();
     let peers = match &cluster.beginning {
         Beginning::Peers(peers) => peers.clone(),

@@ -24,7 +24,7 @@ pub(super) struct OwnNode {
 }
 
 /// A machine knows only its own disks, so it takes every peer to have the same paths. One that has others derives another
-/// cluster.
+/// cluster. Index disks stay empty, and take the index over at the first start.
 pub(super) fn of(settings: &Settings, disk: &dyn Disk) -> Result<Founders, BackupError> {
     let (given, own) = (&settings.cluster, settings.cluster.address());
     let has_roles = given.roles.has(NodeRole::Metadata) && given.roles.has(NodeRole::Storage);
@@ -47,7 +47,7 @@ pub(super) fn of(settings: &Settings, disk: &dyn Disk) -> Result<Founders, Backu
         _ => vec![FULL_WEIGHT; disks.paths.len()],
     };
     let mut founders = Founders { all: Vec::new(), own: Vec::new() };
-    for (path, weight) in disks.paths.iter().zip(weights) {
+    for (path, weight) in disks.data_disks().iter().zip(weights) {
         for (machine, process) in machines.iter().enumerate() {
             let address = format!("{process}{}", path.display());
             if machine == own {
@@ -58,6 +58,7 @@ pub(super) fn of(settings: &Settings, disk: &dyn Disk) -> Result<Founders, Backu
                     others: Vec::new(),
                     disks: disks.paths.len(),
                     is_restarted: false,
+                    index_disk: None,
                 });
                 founders.own.push(OwnNode { position: founders.all.len(), settings });
             }
@@ -68,7 +69,7 @@ pub(super) fn of(settings: &Settings, disk: &dyn Disk) -> Result<Founders, Backu
 }
 
 fn sizes(disks: &Disks, disk: &dyn Disk) -> Result<Vec<u64>, BackupError> {
-    disks.paths.iter().map(|path| Ok(space_at(disk, path)?.total_bytes)).collect()
+    disks.data_disks().iter().map(|path| Ok(space_at(disk, path)?.total_bytes)).collect()
 }
 
 /// Whole percents of the largest size. Some file systems report a size that wavers as they fill, and an interrupted restore
@@ -91,13 +92,12 @@ pub(super) fn not_a_founder() -> BackupError {
 mod tests {
     use super::*;
     use esker_env::OsDisk;
-    use esker_node::settings::{Endpoint, SharedDevice};
+    use esker_node::settings::Endpoint;
 
     #[test]
     fn machines_with_the_same_disks_name_the_same_founders() {
         for (own, positions) in [("a", [0, 2]), ("b", [1, 3])] {
-            let disks =
-                Disks { paths: vec!["/d1".into(), "/d2".into()], shared_device: SharedDevice::Refused };
+            let disks = Disks::new(vec!["/d1".into(), "/d2".into()]);
             let mut settings = Settings { disks: Some(disks), ..Settings::default() };
             let (address, secret) = (format!("{own}:1"), "0123456789abcdef".to_owned());
             settings.cluster.endpoint =

@@ -74,7 +74,9 @@ impl Salvage {
         let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
         let is_corrupt = world.engine.is_none()
             && (esker_kv::is_aside(&dir.kv())? || esker_kv::find_corrupt_file(&dir.kv()).is_some());
-        let opened = match is_corrupt && settings.cluster.roles.has(NodeRole::Metadata) {
+        let has_replica = settings.cluster.roles.has(NodeRole::Metadata)
+            && !esker_node::replica::is_absent(&*world.disk, path)?;
+        let opened = match is_corrupt && has_replica {
             true => None,
             false => match open_stores::roles(&settings, &words, world, &dir, &[]) {
                 Err(

@@ -220,15 +220,14 @@ fn report(settings: &Settings, staying: &[PathBuf], emptied: &[PathBuf], moved_b
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_node::settings::{DataDirs, Disks, SharedDevice};
+    use esker_node::settings::{DataDirs, Disks};
 
     /// From `DATA_DIR... | DISK...`.
     fn settings(text: &str) -> Settings {
         let paths = |list: &str| list.split_whitespace().map(PathBuf::from).collect::<Vec<_>>();
         let (dirs, disks) =
             text.split_once('|').map(|(dirs, disks)| (paths(dirs), paths(disks))).expect(text);
-        let disks =
-            (!disks.is_empty()).then_some(Disks { paths: disks, shared_device: SharedDevice::Refused });
+        let disks = (!disks.is_empty()).then_some(Disks::new(disks));
         let mut settings = Settings { disks, ..Settings::default() };
         if let Some((system, others)) = dirs.split_first() {
             settings.data_dirs = DataDirs { system: system.clone(), others: others.to_vec() };

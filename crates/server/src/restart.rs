@@ -19,7 +19,10 @@ pub(crate) struct IndexAtStart {
 
 impl IndexAtStart {
     pub(crate) fn read(settings: &Settings) -> IndexAtStart {
-        let store = esker_storage::DataDir::kv_in(&settings.data_dirs.system);
+        IndexAtStart::of(settings, esker_storage::DataDir::kv_in(&settings.data_dirs.system))
+    }
+
+    pub(crate) fn of(settings: &Settings, store: PathBuf) -> IndexAtStart {
         // Whoever opens the directory reports why it can't be read.
         let damage = esker_kv::recorded_damage(&store).unwrap_or_default();
         IndexAtStart {
@@ -28,6 +31,10 @@ impl IndexAtStart {
             has_cluster: !settings.cluster.address().is_empty(),
             is_restarted: is_restarted(settings),
         }
+    }
+
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.damage_behind(&StartError::Rebuild).is_some()
     }
 
     /// Restarts if the node ended because of corruption that the next start can act on. Otherwise returns the error, with the

@@ -21,7 +21,7 @@ use esker_env::Clock;
 use esker_index::query::{GetGroupSummary, GroupSummary, ListRepairs};
 use esker_index::records::GroupEntry;
 use esker_kv::Engine;
-use esker_metadata::{GroupStatus, MetadataHandle};
+use esker_metadata::GroupStatus;
 use esker_rpc::{
     DiskCondition, DiskState, DiskUsage, Metadata, MetadataExt as _, Scrubbed, StorageUsage, Wholeness,
 };
@@ -45,7 +45,7 @@ pub(crate) struct Sources {
     pub(crate) views: ViewHandle,
     pub(crate) metadata: Arc<dyn Metadata>,
     /// This node's own replicas; none without the metadata role.
-    pub(crate) replicas: Option<MetadataHandle>,
+    pub(crate) replicas: crate::replica::ReplicaSlot,
     /// None if no role needs one.
     pub(crate) engine: Option<Arc<dyn Engine>>,
 
@@ -103,7 +103,7 @@ impl Report {
     pub(super) fn set_failed_disks(&self, failed: &BTreeSet<NodeId>) {
         let liveness = self.sources.background.liveness();
         liveness.set_failed_disks(failed);
-        if let Some(replicas) = &self.sources.replicas {
+        if let Some(replicas) = self.sources.replicas.get() {
             let overdue = liveness.all().into_iter().filter(|(_, signs)| signs.overdue).map(|(node, _)| node);
             replicas.set_failed_disks(&overdue.chain(failed.iter().copied()).collect());
         }
@@ -111,7 +111,7 @@ impl Report {
 
     /// The nodes that vote in group 0, as far as this node knows.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
-        let Some(replicas) = &self.sources.replicas else { return BTreeSet::new() };
+        let Some(replicas) = self.sources.replicas.get() else { return BTreeSet::new() };
         replicas.status(GroupId::DIRECTORY).into_iter().flat_map(|status| status.voters).collect()
     }
 
@@ -119,7 +119,7 @@ impl Report {
     /// node without replicas, those that have some. None if this node leads, or knows of no leader.
     pub(crate) fn better_informed(&self, view: &ClusterView) -> Vec<NodeId> {
         let own = self.sources.node;
-        match &self.sources.replicas {
+        match self.sources.replicas.get() {
             // No other node knows of it.
             _ if self.corrupt_index().is_some() => Vec::new(),
             Some(replicas) => {
@@ -235,7 +235,7 @@ impl Report {
 
     /// This node's replica of a group, without what the group counts.
     pub(super) fn replica(&self, group: GroupId) -> Option<Group> {
-        let replicas = self.sources.replicas.as_ref()?;
+        let replicas = self.sources.replicas.get()?;
         let status = replicas.status(group).ok()?;
         Some(Group { apply_busy: replicas.apply_busy(group), ..told_group(group, Some(&status), None) })
     }
@@ -252,8 +252,8 @@ impl Report {
         let asked = self.sources.metadata.ask(group, GetGroupSummary);
         let summary = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
         let replicas =
-            self.sources.replicas.as_ref().filter(|replicas| entry.is_none() || replicas.votes(group));
-        let status = replicas.and_then(|replicas| replicas.status(group).ok());
+            self.sources.replicas.get().filter(|replicas| entry.is_none() || replicas.votes(group));
+        let status = replicas.as_ref().and_then(|replicas| replicas.status(group).ok());
         let mut told = told_group(group, status.as_ref(), summary.as_ref());
         told.apply_busy = replicas.filter(|it| it.leads(group)).and_then(|it| it.apply_busy(group));
         if let Some(entry) = entry.filter(|_| status.is_none()) {

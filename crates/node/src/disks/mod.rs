@@ -24,6 +24,12 @@ pub struct DiskStatus {
     pub node: Option<NodeId>,
     /// Whether its node runs.
     pub state: DiskState,
+    /// Whether it is an `--index-disk`.
+    pub is_index_disk: bool,
+    /// The index disk that has its blob index.
+    pub blob_index: Option<PathBuf>,
+    /// Whether its node has a replica of the index that serves.
+    pub has_replica: bool,
 }
 
 /// What a disk's node is doing.
@@ -157,5 +163,8 @@ fn describe(disk: &DiskStatus) -> ServerDisk {
         node: disk.node.map(|node| node.to_string()),
         state,
         reason: reason.to_owned(),
+        is_index_disk: disk.is_index_disk,
+        blob_index: disk.blob_index.as_ref().map(|path| path.display().to_string()),
+        ..ServerDisk::default()
     }
 }

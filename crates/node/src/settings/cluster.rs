@@ -2,7 +2,7 @@
 
 use super::{DiskNode, NewClusterSettings, SettingsError, invalid};
 use esker_tls::PkiFiles;
-use esker_types::{ClusterSettings as Agreed, ErasureMode, NodeRoles};
+use esker_types::{ClusterSettings as Agreed, ErasureMode, NodeRole, NodeRoles};
 use std::num::{NonZeroU8, NonZeroU32};
 use std::time::Duration;
 
@@ -90,6 +90,11 @@ impl ClusterSettings {
     pub fn address(&self) -> String {
         let of_process = self.endpoint.as_ref().map(|endpoint| &endpoint.address);
         self.disk_node.as_ref().map(|node| &node.address).or(of_process).cloned().unwrap_or_default()
+    }
+
+    /// The roles other than this one, unless it is the only one.
+    pub fn roles_without(&self, role: NodeRole) -> NodeRoles {
+        NodeRoles::new(self.roles.iter().filter(|other| *other != role)).unwrap_or(self.roles)
     }
 
     /// The addresses that the settings name of other nodes.

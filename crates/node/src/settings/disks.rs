@@ -1,5 +1,6 @@
 //! Where the nodes of a process keep their data.
 
+use esker_types::NodeId;
 use std::path::PathBuf;
 
 /// The data directories of a node.
@@ -25,6 +26,40 @@ pub struct Disks {
     pub paths: Vec<PathBuf>,
     /// `--allow-shared-device`.
     pub shared_device: SharedDevice,
+    /// How many of the paths, at their end, are index disks.
+    pub index_disks: usize,
+    /// `--spin-down`.
+    pub idle: IdleDisks,
+}
+
+impl Disks {
+    /// These data disks, with the default settings.
+    pub fn new(paths: Vec<PathBuf>) -> Disks {
+        Disks { paths, shared_device: SharedDevice::Refused, index_disks: 0, idle: IdleDisks::Probed }
+    }
+
+    /// The paths of `--disk`.
+    pub fn data_disks(&self) -> &[PathBuf] {
+        &self.paths[..self.paths.len() - self.index_disks]
+    }
+}
+
+/// What happens to an idle disk that holds no index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IdleDisks {
+    /// It is read now and then, so that a failure is noticed.
+    Probed,
+    /// It is left alone.
+    MaySpinDown,
+}
+
+/// An index disk whose node has opened it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IndexDisk {
+    /// As `--index-disk` names it.
+    pub path: PathBuf,
+    /// Identifies the disk, wherever it is mounted.
+    pub node: NodeId,
 }
 
 /// Whether two disks may be on one device.
@@ -47,4 +82,6 @@ pub struct DiskNode {
     pub disks: usize,
     /// Whether it was restarted because it found its index corrupt.
     pub is_restarted: bool,
+    /// Where its blob index is; none if it is in its own directory.
+    pub index_disk: Option<IndexDisk>,
 }

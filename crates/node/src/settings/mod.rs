@@ -7,7 +7,7 @@ mod new_cluster;
 pub use cluster::{
     Beginning, ClusterSettings, Endpoint, REPLICAS_MAX, VOTERS_MAX, check_agreed, check_parity, count,
 };
-pub use disks::{DataDirs, DiskNode, Disks, SharedDevice};
+pub use disks::{DataDirs, DiskNode, Disks, IdleDisks, IndexDisk, SharedDevice};
 pub use new_cluster::NewClusterSettings;
 
 use esker_client::text_file::TextFileError;

@@ -60,6 +60,10 @@ impl Rebuilt {
                 "only an index of the engine fjall can be recovered".to_owned(),
             ));
         }
+        if esker_node::replica::is_absent(&*world.disk, dir.path())? {
+            let path = dir.path().display();
+            return Err(BackupError::Usage(format!("{path} holds only data: other disks have the index")));
+        }
         if !settings.cluster.roles.has(NodeRole::Metadata) || !dir.is_formed(&*world.disk)? {
             return Err(BackupError::Usage(format!("{} has never had an index", dir.path().display())));
         }

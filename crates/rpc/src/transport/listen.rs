@@ -237,6 +237,11 @@ impl Incoming {
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
         (IncomingSender { queue: sender }, Incoming { queue })
     }
+
+    /// The next connection; none once the listener has stopped.
+    pub async fn accept(&mut self) -> Option<Connection> {
+        self.queue.recv().await
+    }
 }
 
 impl IncomingSender {

@@ -48,9 +48,9 @@ impl Switchboard {
         accepted
     }
 
-    /// Connections that name no disk go to this one's node rather than to one that is still starting.
+    /// Connections that name no disk go to this one's node from now on.
     pub fn prefer(&self, disk: &str) {
-        self.lines().iter_mut().filter(|line| line.disk == disk).for_each(|line| line.is_preferred = true);
+        self.lines().iter_mut().for_each(|line| line.is_preferred = line.disk == disk);
     }
 
     /// While a node is muted, its own Raft connections end and no new ones open, so the others elect another leader. It still

@@ -163,7 +163,15 @@ impl LocalNodes {
         self.all.send_modify(|all| all.retain(|node| node.is_alive()));
         let best = self.started().into_iter().max_by_key(|node| {
             let probe = &node.serving().probe;
-            (!node.is_stalled(), probe.check().is_ok(), probe.metadata.leads(GroupId::DIRECTORY))
+            let (leads, has_replica) =
+                (probe.metadata.leads(GroupId::DIRECTORY), probe.replicas.get().is_some());
+            (
+                !node.is_stalled(),
+                has_replica && probe.check().is_ok(),
+                leads,
+                has_replica,
+                probe.check().is_ok(),
+            )
         });
         self.chosen.send_replace(best.clone());
         best

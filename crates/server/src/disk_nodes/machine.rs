@@ -1,5 +1,6 @@
 //! What the nodes of a process share.
 
+use super::index_disks::Assignment;
 use super::local_node::{LocalNode, LocalNodes};
 use esker_cluster::ClusterView;
 use esker_node::disks::known_disks::KnownDisks;
@@ -8,8 +9,11 @@ use esker_node::disks::{DiskSet, DiskState, DiskStatus};
 use esker_node::forming::Waiting;
 use esker_node::node_network::Credentials;
 use esker_node::open_stores::World;
-use esker_node::settings::{Beginning, DataDirs, DiskNode, RootKeys, Settings, SharedDevice, WithoutData};
+use esker_node::settings::{
+    Beginning, DataDirs, DiskNode, IndexDisk, RootKeys, Settings, SharedDevice, WithoutData,
+};
 use esker_rpc::transport::Switchboard;
+use esker_types::{NodeId, NodeRole};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -29,6 +33,7 @@ pub(super) struct Machine {
     /// What was last found on each disk.
     pub(super) surveys: watch::Sender<Vec<Survey>>,
     pub(super) known: watch::Sender<KnownDisks>,
+    pub(super) assignment: watch::Sender<Assignment>,
     pub(super) waiting: Arc<Waiting>,
     /// The root keys of a store that has none, the same on whichever disk notices first.
     pub(super) new_keys: RootKeys,
@@ -57,7 +62,58 @@ impl Machine {
     }
 
     pub(super) fn set_state(&self, disk: usize, state: DiskState) {
+        if !state.is_active() {
+            self.assignment.send_modify(|assignment| _ = assignment.open.remove(&disk));
+        }
         self.states.send_modify(|states| states[disk].state = state);
+    }
+
+    /// Notes which nodes have a replica, and sends connections that name no disk to the gateway's node.
+    pub(super) fn note_replicas(&self, chosen: Option<NodeId>) {
+        let replica = |disk: &DiskStatus| self.nodes.get(disk.node?)?.serving.get()?.probe.replicas.get();
+        self.states.send_modify(|states| {
+            for disk in states {
+                disk.has_replica = replica(disk).is_some();
+                if chosen.is_some() && disk.node == chosen {
+                    self.switchboard.prefer(&disk.path.to_string_lossy());
+                }
+            }
+        });
+    }
+
+    /// Chooses the index disk of a data disk, once each is open or has failed. A new store's data disks wait until it has formed,
+    /// since other servers must reach a founder at this one's address.
+    pub(super) async fn choose_index_disk(&self, disk: usize, occasion: Occasion) -> Option<IndexDisk> {
+        if self.status(disk).is_index_disk {
+            return None;
+        }
+        let is_pending = |(at, other): (usize, &DiskStatus)| {
+            let is_open = occasion != Occasion::FirstStart && self.assignment.borrow().open.contains_key(&at);
+            other.is_index_disk && other.state == DiskState::Starting && !is_open
+        };
+        // The machine has a sender.
+        let _ = self.states.subscribe().wait_for(|all| !all.iter().enumerate().any(is_pending)).await;
+        let mut chosen = None;
+        self.assignment.send_modify(|assignment| chosen = assignment.choose(disk));
+        let chosen = chosen.map(|(at, node)| IndexDisk { path: self.status(at).path, node });
+        self.states.send_modify(|states| states[disk].blob_index = chosen.as_ref().map(|it| it.path.clone()));
+        chosen
+    }
+
+    /// Waits until an index disk is out of use.
+    pub(super) async fn await_loss(&self, index_disk: Option<&IndexDisk>) {
+        let Some(IndexDisk { node, .. }) = index_disk else { return std::future::pending().await };
+        // The machine has a sender.
+        let _ = self.assignment.subscribe().wait_for(|it| it.open.values().all(|open| open != node)).await;
+    }
+
+    /// Whether a node has left, or keeps its blob index elsewhere than on this index disk.
+    pub(super) fn has_left(&self, node: NodeId, index_disk: NodeId) -> bool {
+        let position = self.states.borrow().iter().position(|disk| disk.node == Some(node));
+        match position {
+            Some(disk) => self.assignment.borrow().used.get(disk) != Some(&Some(index_disk)),
+            None => !self.known.borrow().nodes.contains_key(&node),
+        }
     }
 
     /// Forgets the nodes that the cluster has removed. Those that run may have yet to register.
@@ -84,15 +140,26 @@ impl Machine {
     }
 
     /// The settings of the node on a disk.
-    pub(super) fn node_settings(&self, disk: usize, occasion: Occasion) -> Settings {
-        let DiskStatus { path, address, .. } = self.status(disk);
+    pub(super) fn node_settings(
+        &self,
+        disk: usize,
+        occasion: Occasion,
+        index_disk: Option<IndexDisk>,
+    ) -> Settings {
+        let DiskStatus { path, address, is_index_disk, .. } = self.status(disk);
         let local: Vec<String> = self.states.borrow().iter().map(|disk| disk.address.clone()).collect();
         let siblings: Vec<String> = local.iter().filter(|other| **other != address).cloned().collect();
         let mut settings = self.settings.clone();
         let (seeds, disks) = (settings.cluster.seeds(), local.len());
+        let index_disks = &local[settings.disks.as_ref().map_or(disks, |it| it.data_disks().len())..];
+        let founders = if index_disks.is_empty() { &local[..] } else { index_disks };
+        if is_index_disk {
+            settings.cluster.roles = settings.cluster.roles_without(NodeRole::Storage);
+        }
         settings.cluster.beginning = match (occasion, &self.settings.cluster.beginning) {
+            (Occasion::FirstStart, _) if !founders.contains(&address) => Beginning::Join(founders.to_vec()),
             (Occasion::FirstStart, Beginning::Alone | Beginning::Peers(_)) => {
-                let peers: BTreeSet<String> = local.into_iter().chain(seeds.clone()).collect();
+                let peers: BTreeSet<String> = founders.iter().cloned().chain(seeds.clone()).collect();
                 Beginning::Peers(peers.into_iter().collect())
             }
             (Occasion::FirstStart, given) => given.clone(),
@@ -100,7 +167,7 @@ impl Machine {
             (Occasion::BesideMember | Occasion::Rebuild, _) => Beginning::Join(siblings.clone()),
         };
         let (others, is_restarted) = ([siblings, seeds].concat(), occasion == Occasion::Rebuild);
-        settings.cluster.disk_node = Some(DiskNode { address, others, disks, is_restarted });
+        settings.cluster.disk_node = Some(DiskNode { address, others, disks, is_restarted, index_disk });
         settings.data_dirs =
             DataDirs { system: path, others: self.settings.data_dirs.others_of_disk(disk).to_vec() };
         // The plan has judged all disks together.

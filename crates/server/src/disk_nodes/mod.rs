@@ -1,5 +1,6 @@
 //! `--disk`: a node for each disk, in one process that outlives any of them. See `docs/internals/disks.md`.
 
+mod index_disks;
 mod local_node;
 mod machine;
 mod mount_point;
@@ -30,6 +31,7 @@ use esker_rpc::Proposer;
 use esker_rpc::transport::{Listener, Switchboard};
 use esker_types::{ClusterId, ClusterSettings, NodeId};
 use futures::future::join_all;
+use index_disks::{Assignment, Holdings, Layout};
 use machine::{Machine, Occasion};
 use siblings::SiblingDial;
 use std::sync::Arc;
@@ -80,12 +82,17 @@ impl DiskNodes {
         let (shared_device, without_data) = (disks.shared_device, settings.without_data);
         let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
         let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
+        let (holdings, data_disks) =
+            (join_all(surveys.iter().map(Holdings::of)).await, disks.data_disks().len());
+        let is_reachable = endpoint.is_some();
+        let layout =
+            Layout { surveys: &surveys, states: &states, holdings: &holdings, data_disks, is_reachable };
+        layout.check().map_err(StartError::Disk)?;
         if surveys.iter().all(|survey| survey.node().is_none()) {
             esker_node::store_record::check_empty_start(settings, &*world.disk)?;
             // A reachable server may be invited by a cluster that the code fits.
             if endpoint.is_none() {
-                esker_node::first_code::check(&settings.cluster, surveys.len())
-                    .map_err(StartError::Erasure)?;
+                esker_node::first_code::check(&settings.cluster, data_disks).map_err(StartError::Erasure)?;
             }
             // Whoever expected data looks for disks that are not mounted.
             let _ = esker_cli::terminal::answer("New store: all disks are empty\n");
@@ -107,6 +114,9 @@ impl DiskNodes {
             address: settings.cluster.address() + &survey.path.to_string_lossy(),
             node: survey.node(),
             state,
+            is_index_disk: !disks.data_disks().contains(&survey.path),
+            blob_index: None,
+            has_replica: false,
         };
         let states = watch::Sender::new(surveys.iter().zip(states).map(status).collect::<Vec<_>>());
         let (senders, requests): (Vec<_>, Vec<_>) = surveys.iter().map(|_| mpsc::channel(1)).unzip();
@@ -121,6 +131,7 @@ impl DiskNodes {
             states,
             surveys: watch::Sender::new(surveys),
             known: watch::Sender::new(known),
+            assignment: watch::Sender::new(Assignment::new(&holdings[..data_disks])),
             waiting,
             new_keys: root::random_keys(&*world.random),
             kept_keys: watch::Sender::default(),
@@ -200,6 +211,9 @@ impl DiskNodes {
     /// What the cluster agrees on, if all data has as many replicas as that and the disks allow.
     pub(crate) fn achieved(&self) -> Option<ClusterSettings> {
         let view = self.machine.nodes.chosen()?.serving().probe.views.latest()?;
+        if self.machine.states.borrow().iter().any(|disk| disk.is_index_disk) {
+            return None;
+        }
         // Stripes may survive less than replicas: old ones may lack shards, and new ones have too little parity.
         let is_new = self.occasion == Occasion::FirstStart
             && self.machine.settings.cluster.beginning == Beginning::Alone;
@@ -232,7 +246,9 @@ pub(crate) fn check_not_one_of_several(settings: &Settings, world: &World) -> Re
 
 async fn keep_choosing(machine: Arc<Machine>, probe: Arc<ConsoleProbe>) {
     loop {
-        let chosen = machine.nodes.choose().map(|node| node.serving().probe.clone());
+        let chosen = machine.nodes.choose();
+        machine.note_replicas(chosen.as_ref().map(|node| node.id));
+        let chosen = chosen.map(|node| node.serving().probe.clone());
         if let Some(view) = chosen.as_ref().and_then(|chosen| chosen.views.latest()) {
             machine.forget_removed(&view);
         }

@@ -9,6 +9,7 @@ use super::watchdog::Watchdog;
 use crate::restart::IndexAtStart;
 use esker_env::OsDisk;
 use esker_kv::Engine;
+use esker_node::blob_index;
 use esker_node::node_network::Others;
 use esker_node::open_stores::{Words, World};
 use esker_node::root::{self, Agreement};
@@ -18,7 +19,7 @@ use esker_node::started_node::StartedNode;
 use esker_node::stop;
 use esker_node::unjoined_node::{Attachment, DiskAttachment, UnjoinedNode};
 use esker_storage::{Affiliation, IndexStart};
-use esker_types::{ClusterId, NodeId};
+use esker_types::{ClusterId, NodeId, NodeRole};
 use std::cell::RefCell;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -72,6 +73,8 @@ struct Held {
     started: Option<StartedNode>,
     local: Option<Arc<LocalNode>>,
     engine: Option<Weak<dyn Engine>>,
+    /// Of a blob index on an index disk.
+    external: Option<IndexAtStart>,
 }
 
 impl NodeThread {
@@ -101,6 +104,7 @@ impl NodeThread {
             .unwrap_or_else(|_| Some(Err(StartError::Disk(PANICKED.to_owned()))));
         drop(cut_off);
         runtime.shutdown_background();
+        let index = held.external.take().filter(IndexAtStart::is_damaged).unwrap_or(index);
         let end = result.map(|result| match result {
             Ok(()) => End::Closed,
             Err(error) if index.is_restart_due(&error) => End::Rebuild,
@@ -145,6 +149,13 @@ impl NodeThread {
         let mut unjoined_node =
             UnjoinedNode::open(settings, world, attachment, machine.waiting.clone()).await?;
         let id = unjoined_node.dir.node();
+        held.external = blob_index::external(settings, id).map(|store| IndexAtStart::of(settings, store));
+        // After a rebuild, data disks are still using their folders.
+        if !settings.cluster.roles.has(NodeRole::Storage) && *occasion != Occasion::Rebuild {
+            let swept =
+                blob_index::sweep(&*world.disk, unjoined_node.dir.path(), |node| machine.has_left(node, id));
+            swept.map_err(|error| StartError::Disk(error.to_string()))?;
+        }
         let _ = events.send(Event::Opened(id)).await;
         self.start_watchdog(world).map_err(StartError::Runtime)?;
         unjoined_node.dial = Arc::new(SiblingDial {
@@ -185,7 +196,6 @@ impl NodeThread {
             damage: started.node.damage.clone(),
             keys: started.keys.clone(),
         });
-        machine.switchboard.prefer(&settings.data_dirs.system.to_string_lossy());
         let _ = events.send(Event::Started(id, settled.cluster)).await;
         Ok(())
     }
@@ -239,7 +249,7 @@ impl NodeThread {
 impl Held {
     /// Closes the node's files here, and not on the thread of a caller that happens to let go last.
     fn release(self) {
-        let Held { started, local, engine } = self;
+        let Held { started, local, engine, .. } = self;
         drop(started);
         if let Some(local) = local {
             let is_probed =

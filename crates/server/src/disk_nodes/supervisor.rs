@@ -8,6 +8,7 @@ use super::node_thread::{End, Event, NodeThread, PANICKED};
 use esker_node::disks::plan::{MISSING, check_apart, check_together};
 use esker_node::disks::survey::{Content, HANG_SECONDS, Survey};
 use esker_node::disks::{DiskError, DiskState, DiskStatus, StartRequest};
+use esker_node::settings::IndexDisk;
 use esker_node::start_error::StartError;
 use esker_storage::Affiliation;
 use esker_types::FormatLevel;
@@ -24,6 +25,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
 /// A node is stalled if its disk is silent and it has not read the topology for so long; it does that every second.
 const STALL: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
+/// How much later than a data disk's node its index disk may turn out to have failed.
+const INDEX_DISK_DELAY: Duration = Duration::from_secs(3);
 const NOT_RELEASED: &str =
     "its last node still waits for the disk. Try again once the device is detached, or restart the server";
 
@@ -48,30 +51,63 @@ impl Supervisor {
                 occasion = Some(Occasion::BesideMember);
                 continue;
             };
-            match self.run_node(now).await {
-                End::Closed => return Ok(()),
-                End::Failed(error) if machine.closing.is_cancelled() => return Err(error),
-                End::Failed(error) => self.note_failure(&error),
-                End::Rebuild => {
-                    let path = machine.status(self.disk).path;
-                    tracing::error!(disk = %path.display(), "restarting the disk's node, because its index is corrupt");
-                    machine.set_state(self.disk, DiskState::Starting);
-                    // No time limit: a large index on a slow disk takes long to close, and nobody would try again.
-                    let Some(()) = machine.closing.run_until_cancelled(self.await_release()).await else {
-                        return Ok(());
-                    };
-                    occasion = Some(Occasion::Rebuild);
+            let Some(index_disk) =
+                machine.closing.run_until_cancelled(machine.choose_index_disk(self.disk, now)).await
+            else {
+                return Ok(());
+            };
+            let (next, why) = match self.run_beside(index_disk.as_ref(), now).await {
+                Some(End::Closed) => return Ok(()),
+                Some(End::Failed(error)) if machine.closing.is_cancelled() => return Err(error),
+                Some(End::Failed(error)) => {
+                    self.note_failure(&error);
+                    continue;
                 }
+                Some(End::Rebuild) => (Occasion::Rebuild, "its index is corrupt"),
+                None => (Occasion::BesideMember, "its index disk is out of use"),
+            };
+            tracing::error!(disk = %machine.status(self.disk).path.display(), "restarting the disk's node, because {why}");
+            machine.set_state(self.disk, DiskState::Starting);
+            // No time limit: a large index on a slow disk takes long to close, and nobody would try again.
+            let Some(()) = machine.closing.run_until_cancelled(self.await_release()).await else {
+                return Ok(());
+            };
+            match self.check_unchanged().await {
+                Ok(()) => occasion = Some(next),
+                Err(why) => self.note_failure(&StartError::Disk(why)),
             }
         }
     }
 
+    /// Runs a node to its end; none if its index disk ended first, or with it.
+    async fn run_beside(&mut self, index_disk: Option<&IndexDisk>, occasion: Occasion) -> Option<End> {
+        let machine = self.machine.clone();
+        let end = tokio::select! {
+            end = self.run_node(occasion, index_disk.cloned()) => end,
+            () = machine.await_loss(index_disk) => return None,
+        };
+        let is_suspect = index_disk.is_some() && matches!(end, End::Failed(_));
+        let has_ended = is_suspect && timeout(INDEX_DISK_DELAY, machine.await_loss(index_disk)).await.is_ok();
+        (!has_ended).then_some(end)
+    }
+
+    /// A restart must not make a new node on the mount point of a disk that has vanished meanwhile.
+    async fn check_unchanged(&self) -> Result<(), String> {
+        let DiskStatus { path, node, .. } = self.machine.status(self.disk);
+        let survey = Survey::of(&path, self.machine.settings.data_dirs.others_of_disk(self.disk)).await;
+        match survey.content {
+            Content::Unusable(why) => Err(why),
+            _ if node.is_none() || survey.node() == node => Ok(()),
+            _ => Err("its files are gone: the directory was deleted or unmounted".to_owned()),
+        }
+    }
+
     /// Runs a node to its end, after which it is cut off.
-    async fn run_node(&mut self, occasion: Occasion) -> End {
+    async fn run_node(&mut self, occasion: Occasion, index_disk: Option<IndexDisk>) -> End {
         let (machine, disk) = (self.machine.clone(), self.disk);
         let (cut_off, (sender, mut events)) = (CancellationToken::new(), mpsc::channel(4));
         let _cut_off = cut_off.clone().drop_guard();
-        let settings = machine.node_settings(disk, occasion);
+        let settings = machine.node_settings(disk, occasion, index_disk);
         match (NodeThread { machine: machine.clone(), occasion, settings, cut_off, events: sender }).spawn() {
             Ok(thread) => self.thread = Some(thread),
             Err(error) => return End::Failed(StartError::Runtime(error)),
@@ -91,6 +127,9 @@ impl Supervisor {
             match event {
                 Err(_) | Ok(Some(Event::Alive)) => {}
                 Ok(Some(Event::Opened(node))) => {
+                    if machine.status(disk).is_index_disk {
+                        machine.assignment.send_modify(|assignment| _ = assignment.open.insert(disk, node));
+                    }
                     machine.states.send_modify(|states| states[disk].node = Some(node));
                     let path = machine.status(disk).path;
                     machine.known.send_modify(|known| known.note(node, &path));

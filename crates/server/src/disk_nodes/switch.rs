@@ -40,7 +40,7 @@ impl Switch {
     pub(super) fn load(&self, world: &World) -> Load {
         let nodes = self.nodes.clone();
         Load::of_requests(world.client_requests.clone()).with_logs(move |group| {
-            nodes.chosen()?.serving().probe.replicas.as_ref()?.status(group).ok()?.last_log_index
+            nodes.chosen()?.serving().probe.replicas.get()?.status(group).ok()?.last_log_index
         })
     }
 

@@ -3,12 +3,13 @@
 use super::{SettingsError, SettingsSource, invalid};
 use esker_env::OsDisk;
 use esker_index::command::CommandBody;
-use esker_node::settings::{Beginning, ClusterSettings, Disks, SharedDevice};
+use esker_node::settings::{Beginning, ClusterSettings, Disks, IdleDisks, SharedDevice};
 use esker_storage::DataDir;
 use esker_types::NodeRole;
 use std::path::{Path, PathBuf};
 
 const DISKS_MAX: usize = 64;
+const INDEX_DISKS_MAX: usize = 3;
 /// What the container image sets `ESKER_DATA_DIR` to.
 const IMAGE_DATA_DIR: &str = "/data";
 
@@ -18,6 +19,18 @@ pub(super) fn complete(
     cluster: &ClusterSettings,
 ) -> Result<Option<Disks>, SettingsError> {
     if given.disk.is_empty() {
+        if !given.index_disk.is_empty() {
+            return Err(invalid(
+                "index_disk",
+                "needs disks for the data: name them with disk, instead of data_dir",
+            ));
+        }
+        if given.spin_down == Some(true) {
+            return Err(invalid(
+                "spin_down",
+                "applies only to disk: remove it, or give disk instead of data_dir",
+            ));
+        }
         return Ok(None);
     }
     check_others(given, cluster)?;
@@ -32,6 +45,8 @@ pub(super) fn complete(
             paths.push(checked(&path, &paths, cluster).map_err(|why| invalid("disk", why))?);
         }
     }
+    let index_disks =
+        add_index_disks(given, cluster, &mut paths).map_err(|why| invalid("index_disk", why))?;
     if unsplit.is_empty() {
         let is_unused = |dir: &Path| matches!(DataDir::has_data(&OsDisk, dir), Ok(false));
         check_data_dirs(&given.data_dir, &paths, is_unused)?;
@@ -42,7 +57,33 @@ pub(super) fn complete(
         Some(true) => SharedDevice::Allowed,
         _ => SharedDevice::Refused,
     };
-    Ok(Some(Disks { paths, shared_device }))
+    let idle = if given.spin_down == Some(true) { IdleDisks::MaySpinDown } else { IdleDisks::Probed };
+    Ok(Some(Disks { paths, shared_device, index_disks, idle }))
+}
+
+/// Appends the index disks, and returns how many there are.
+fn add_index_disks(
+    given: &SettingsSource,
+    cluster: &ClusterSettings,
+    paths: &mut Vec<PathBuf>,
+) -> Result<usize, String> {
+    let data_disks = paths.len();
+    for pattern in &given.index_disk {
+        for path in expand(pattern)? {
+            paths.push(checked(&path, paths, cluster)?);
+        }
+    }
+    match paths.len() - data_disks {
+        0 => Ok(0),
+        count if count > INDEX_DISKS_MAX => Err(format!("at most {INDEX_DISKS_MAX}, but {count} are given")),
+        _ if given.data_dir.len() > 1 => {
+            Err("can't be combined with data_dir: finish `esker split-disks` first".to_owned())
+        }
+        _ if !cluster.roles.has(NodeRole::Metadata) => {
+            Err("needs the metadata role: add it to roles".to_owned())
+        }
+        count => Ok(count),
+    }
 }
 
 /// Refuses the settings that don't go with `--disk`.
@@ -164,6 +205,11 @@ mod tests {
             ("disk = ['/d', '/d/e']", "lie in one another"),
             ("disk = \"/d\\n\"", "control characters"),
             ("disk = ''", "empty"),
+            ("index_disk = '/s'", "needs disks for the data"),
+            ("spin_down = true", "applies only to disk"),
+            ("disk = '/d'\nindex_disk = '/s{1...4}'", "at most 3"),
+            ("disk = '/d'\nindex_disk = '/d'", "index_disk: /d is given twice"),
+            ("disk = '/d'\nindex_disk = '/s'\ndata_dir = ['/e', '/f']", "split-disks"),
             ("disk = '/d'\ndata_dir = '/e'", "combined with a single data_dir"),
             ("disk = '/f'\ndata_dir = ['/e', '/f']", "/f is given twice"),
             ("disk = '/d'\nhold_upgrade = true", "combined with hold_upgrade"),

@@ -28,6 +28,17 @@ pub(crate) struct SettingsSource {
     #[serde(deserialize_with = "directories")]
     pub(super) disk: Vec<PathBuf>,
 
+    /// Directory on an SSD for the log and the index, so that each --disk keeps only data; one to three, or a range. With
+    /// three, any one of them may fail [default: none, so a few of the --disk directories hold the index]
+    #[arg(long, env = "ESKER_INDEX_DISK", value_name = "DIR", value_delimiter = ',')]
+    #[serde(deserialize_with = "directories")]
+    pub(super) index_disk: Vec<PathBuf>,
+
+    /// Don't probe idle disks that hold no index, so that they can spin down; a failure is then noticed at their next use
+    /// [default: false]
+    #[arg(long, env = "ESKER_SPIN_DOWN", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
+    pub(super) spin_down: Option<bool>,
+
     /// Accept several --disk directories on one device, although they fail together; for trying Esker out [default: false]
     #[arg(long, env = "ESKER_ALLOW_SHARED_DEVICE", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
     pub(super) allow_shared_device: Option<bool>,
@@ -456,6 +467,8 @@ impl SettingsSource {
         SettingsSource {
             data_dir: filled(self.data_dir, other.data_dir),
             disk: filled(self.disk, other.disk),
+            index_disk: filled(self.index_disk, other.index_disk),
+            spin_down: self.spin_down.or(other.spin_down),
             allow_shared_device: self.allow_shared_device.or(other.allow_shared_device),
             require_data: self.require_data.or(other.require_data),
             state_dir: self.state_dir.or(other.state_dir),

@@ -4,8 +4,8 @@ use super::rows::MachineRows;
 use crate::world::Cluster;
 use crate::world::machine::Machine;
 use bytes::Bytes;
-use esker_index::query::GetGroups;
-use esker_types::{GroupId, NodeId};
+use esker_index::query::{GetGroups, GetTopology};
+use esker_types::{GroupId, NodeId, NodeRole};
 use std::collections::BTreeMap;
 
 /// What the rows were, by their group and the entry that they are the result of.
@@ -60,7 +60,7 @@ impl EqualStates {
     }
 
     /// Looks whether all holders of each group have applied the same entry, and no other machine has rows of it (scale 2).
-    /// Every machine holds group 0.
+    /// Every node with the metadata role holds group 0.
     ///
     /// # Errors
     /// One of them has not, or has rows left.
@@ -73,7 +73,16 @@ impl EqualStates {
         for group in groups {
             let holders = match listed.get(group) {
                 _ if group == GroupId::DIRECTORY => {
-                    cluster.machines.iter().map(|machine| machine.node()).collect()
+                    let nodes = directory.ask(&GetTopology { newer_than: 0 })?.unwrap_or_default().nodes;
+                    let lacks_role = |node: &NodeId| {
+                        nodes.iter().any(|(id, it)| id == node && !it.info.roles.has(NodeRole::Metadata))
+                    };
+                    cluster
+                        .machines
+                        .iter()
+                        .map(|machine| machine.node())
+                        .filter(|node| !lacks_role(node))
+                        .collect()
                 }
                 Some(entry) => entry.holders.clone(),
                 None => return Err(format!("{group:?} has rows, and is not listed")),

@@ -98,7 +98,8 @@ async fn rows(
     all: &[Arc<Machine>],
     skipped: &[GroupId],
 ) -> Result<BackupReply, ControlError> {
-    let replicas = asked.process().ok_or_else(down)?;
+    let replicas =
+        asked.process().or_else(|| all.iter().find_map(|machine| machine.process())).ok_or_else(down)?;
     let mut groups = replicas.ask(GroupId::DIRECTORY, GetGroups).await.map_err(|_| down())?.open();
     groups.retain(|group| !skipped.contains(group));
     for group in &groups {

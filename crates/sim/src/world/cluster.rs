@@ -278,7 +278,8 @@ impl Cluster {
 
     /// Whether every machine runs, and its node takes part.
     pub fn is_complete(&self) -> bool {
-        self.machines.iter().all(|machine| machine.process().is_some() && self.takes_part(machine.node()))
+        let runs = |machine: &Machine| machine.process().is_some() || machine.control().is_some();
+        self.machines.iter().all(|machine| runs(machine) && self.takes_part(machine.node()))
     }
 
     /// Whether no group has kept the time of a jump.
@@ -315,14 +316,17 @@ impl Cluster {
         self.nodes().iter().any(|(other, record)| *other == node && record.takes_part())
     }
 
-    /// Whether every placement group has so many replicas, and every machine knows of so many voters.
+    /// Whether every placement group has so many replicas, and every replica knows of so many voters.
     pub fn has_copies(&self, count: usize) -> bool {
         let placements = self.topology().unwrap_or_default().placements;
         let voters =
             |machine: &Machine| Some(machine.process()?.status(GroupId::DIRECTORY).ok()?.voters.len());
         !placements.is_empty()
             && placements.iter().all(|group| group.replicas.len() >= count)
-            && self.machines.iter().all(|machine| voters(machine) >= Some(count))
+            && self
+                .machines
+                .iter()
+                .all(|machine| voters(machine).map_or(machine.control().is_some(), |voters| voters >= count))
     }
 
     /// Whether a placement group has its replicas on this machine and on a node that was given up. A write quorum may

@@ -12,7 +12,7 @@ use esker_node::identity_key;
 use esker_node::settings::Beginning;
 use esker_rpc::AdminApi;
 use esker_storage::{Affiliation, DataDir};
-use esker_types::NodeId;
+use esker_types::{GroupId, NodeId};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -152,9 +152,9 @@ impl Machine {
         self.random.fork()
     }
 
-    /// The metadata node that runs, if it does.
+    /// The metadata node that runs, if it does. A disk may have given up its replica.
     pub fn process(&self) -> Option<MetadataHandle> {
-        self.lock().process.clone()
+        self.lock().process.clone().filter(|process| process.status(GroupId::DIRECTORY).is_ok())
     }
 
     /// A process runs.

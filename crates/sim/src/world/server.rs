@@ -52,6 +52,7 @@ impl Server {
             others: [siblings, seeds].concat(),
             disks: disks.len(),
             is_restarted: false,
+            index_disk: None,
         });
     }
 

@@ -141,7 +141,7 @@ impl Node {
     }
 }
 
-/// One `--disk` of a server.
+/// One `--disk` or `--index-disk` of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServerDisk {
@@ -153,6 +153,16 @@ pub struct ServerDisk {
     pub state: ServerDiskState,
     /// Why it failed.
     pub reason: String,
+    /// Whether it was given with `--index-disk`.
+    pub is_index_disk: bool,
+    /// The path of the index disk that has this data disk's blob index. None if the disk keeps its own.
+    pub blob_index: Option<String>,
+    /// The physical devices below it, as its machine names them. Empty if they are unknown.
+    pub devices: Vec<String>,
+    /// Equal for disks of one server that share their free space.
+    pub space_pool: Option<String>,
+    /// Whether its server was started with `--allow-shared-device`.
+    pub shared_device_allowed: bool,
 }
 
 /// What a server does with a disk.
