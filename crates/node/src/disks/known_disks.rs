@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 const FILE: &str = "known-disks";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 const TITLE: &str = "esker known disks, format 1\n";
+/// Earlier releases take this line for a path, which no disk has.
+const SEPARATE_DEVICES: &str = "separate devices";
 
 /// The file has a line `PATH` for each path, which is absolute, and a line `node ID PATH` for each node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,6 +20,8 @@ pub struct KnownDisks {
     pub paths: BTreeSet<PathBuf>,
     /// The nodes that were neither removed nor replaced, and where each was last seen.
     pub nodes: BTreeMap<NodeId, PathBuf>,
+    /// Whether no two disks share a device. Once one has failed, nothing else tells what it was on.
+    pub has_separate_devices: bool,
 }
 
 impl KnownDisks {
@@ -30,6 +34,7 @@ impl KnownDisks {
                 Some((id, path)) => {
                     known.nodes.extend(u64::from_str_radix(id, 16).map(|id| (NodeId(id), path.into())));
                 }
+                None if line == SEPARATE_DEVICES => known.has_separate_devices = true,
                 None => _ = known.paths.insert(line.into()),
             }
         }
@@ -40,7 +45,8 @@ impl KnownDisks {
     pub fn write(&self, disk: &dyn Disk, dir: &Path) -> DiskResult<()> {
         let paths = self.paths.iter().map(|path| format!("{}\n", path.display()));
         let nodes = self.nodes.iter().map(|(node, path)| format!("node {node} {}\n", path.display()));
-        let text = paths.chain(nodes).fold(TITLE.to_owned(), |text, line| text + &line);
+        let separate = self.has_separate_devices.then(|| format!("{SEPARATE_DEVICES}\n"));
+        let text = paths.chain(nodes).chain(separate).fold(TITLE.to_owned(), |text, line| text + &line);
         write_atomically(disk, &dir.join(FILE), text.as_bytes(), Permissions::Default)
     }
 
@@ -55,6 +61,6 @@ impl KnownDisks {
 
 /// Lists restored disks on each of them, so that one that is not mounted at the first start is not taken for a new one.
 pub fn note_restored(disk: &dyn Disk, nodes: BTreeMap<NodeId, PathBuf>) -> DiskResult<()> {
-    let known = KnownDisks { paths: nodes.values().cloned().collect(), nodes };
+    let known = KnownDisks { paths: nodes.values().cloned().collect(), nodes, has_separate_devices: false };
     known.paths.iter().try_for_each(|path| known.write(disk, path))
 }

@@ -2,10 +2,13 @@
 //!
 //! The nodes themselves are run by the server's `disk_nodes`.
 
+pub mod backing;
 pub mod known_disks;
 pub mod plan;
 pub mod survey;
 
+use crate::settings::SharedDevice;
+use backing::Backing;
 use esker_client::api::cluster::status::{ServerDisk, ServerDiskState};
 use esker_types::NodeId;
 use std::fmt;
@@ -30,6 +33,10 @@ pub struct DiskStatus {
     pub blob_index: Option<PathBuf>,
     /// Whether its node has a replica of the index that serves.
     pub has_replica: bool,
+    /// What it was stored on when it was last admitted.
+    pub backing: Backing,
+    /// The server's `--allow-shared-device`.
+    pub shared_device: SharedDevice,
 }
 
 /// What a disk's node is doing.
@@ -119,6 +126,24 @@ impl DiskSet {
         self.states.borrow().iter().map(describe).collect()
     }
 
+    /// The devices that several disks in use depend on.
+    pub fn shared_devices(&self) -> Vec<String> {
+        let states = self.states.borrow();
+        let in_use: Vec<&Backing> =
+            states.iter().filter(|disk| disk.state.is_active()).map(|disk| &disk.backing).collect();
+        backing::shared_devices(&in_use).into_iter().map(str::to_owned).collect()
+    }
+
+    /// Logs those devices, if there are any.
+    pub fn warn_of_shared_devices(&self) {
+        let devices = self.shared_devices().join(", ");
+        if !devices.is_empty() {
+            tracing::warn!(
+                "some disks share a device ({devices}), and would fail together: give each disk a device of its own"
+            );
+        }
+    }
+
     /// Starts a node on a disk whose node is not running: the same node if the directory has one, and otherwise a new node
     /// that replaces the old one at this address. Returns once the disk is [`Starting`](DiskState::Starting).
     pub async fn start(&self, path: &Path) -> Result<(), DiskError> {
@@ -157,6 +182,8 @@ fn describe(disk: &DiskStatus) -> ServerDisk {
         DiskState::Empty => (ServerDiskState::Empty, ""),
         DiskState::Removed => (ServerDiskState::Removed, ""),
     };
+    // A disk that is out of use may be a bare mount point, or its device's name may have passed to another.
+    let backing = if disk.state.is_active() { disk.backing.clone() } else { Backing::default() };
     ServerDisk {
         address: disk.address.clone(),
         path: disk.path.display().to_string(),
@@ -165,6 +192,8 @@ fn describe(disk: &DiskStatus) -> ServerDisk {
         reason: reason.to_owned(),
         is_index_disk: disk.is_index_disk,
         blob_index: disk.blob_index.as_ref().map(|path| path.display().to_string()),
-        ..ServerDisk::default()
+        devices: backing.devices.into_iter().collect(),
+        space_pool: backing.space_pool,
+        shared_device_allowed: disk.shared_device == SharedDevice::Allowed,
     }
 }

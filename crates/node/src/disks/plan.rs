@@ -1,5 +1,6 @@
 //! Decides from what the disks hold which of them get a node, and whether a store may form. Pure.
 
+use super::backing::{Backing, shared_devices};
 use super::survey::{Content, Survey};
 use crate::disks::DiskState;
 use crate::disks::known_disks::KnownDisks;
@@ -60,6 +61,10 @@ pub fn plan(disks: &[Survey], rules: Rules) -> Result<Plan, String> {
             // The mount points of disks that are not mounted share a device, which must not keep the others from starting.
             if state.is_active() && states[at].is_active() {
                 check_together(other, disk, rules.shared_device)?;
+                // Earlier releases compared only file systems, and the stores that they formed must still start.
+                if other.node().is_none() || disk.node().is_none() {
+                    check_own_device(other, disk, rules.shared_device)?;
+                }
             }
         }
     }
@@ -68,7 +73,10 @@ pub fn plan(disks: &[Survey], rules: Rules) -> Result<Plan, String> {
         false => check_all_empty(disks, rules)?,
     }
     let started = disks.iter().zip(&states).filter(|(_, state)| state.is_active());
-    known.paths.extend(started.map(|(disk, _)| disk.path.clone()));
+    known.paths.extend(started.clone().map(|(disk, _)| disk.path.clone()));
+    let backings: Vec<&Backing> = started.map(|(disk, _)| &disk.backing).collect();
+    known.has_separate_devices |= may_join && backings.len() == disks.len();
+    known.has_separate_devices &= shared_devices(&backings).is_empty();
     let is_member =
         |disk: &Survey| matches!(disk.content, Content::Node { affiliation: Affiliation::Member(_), .. });
     Ok(Plan { has_member: disks.iter().any(is_member), states, known })
@@ -80,6 +88,7 @@ fn known_to_any(disks: &[Survey]) -> KnownDisks {
     for disk in disks {
         known.paths.extend(disk.known.paths.clone());
         known.nodes.extend(disk.known.nodes.clone());
+        known.has_separate_devices |= disk.known.has_separate_devices;
     }
     for disk in disks {
         if let Some(node) = disk.node() {
@@ -124,6 +133,19 @@ pub fn check_together(one: &Survey, other: &Survey, shared: SharedDevice) -> Res
         ));
     }
     Ok(())
+}
+
+/// Checks that two disks, at least one of which is new, have no hardware in common.
+pub fn check_own_device(one: &Survey, other: &Survey, shared: SharedDevice) -> Result<(), String> {
+    match one.backing.shared_with(&other.backing) {
+        Some(device) if shared == SharedDevice::Refused => Err(format!(
+            "{} and {} are on the same device ({device}), and would fail together. Give each disk a device of its own, or \
+             accept the risk with --allow-shared-device",
+            one.path.display(),
+            other.path.display()
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Checks that all disks are usable, and that none is missing beside others: it would be created on its parent's file system.
@@ -216,9 +238,18 @@ mod tests {
             };
             let numbers = (1..=3).filter(|_| matches!(content, Content::Node { .. }));
             let nodes = numbers.clone().map(|number| (NodeId(number), path(number))).collect();
-            let known = KnownDisks { paths: numbers.map(path).collect(), nodes };
+            let known = KnownDisks { paths: numbers.map(path).collect(), nodes, has_separate_devices: false };
             let (device, last_start) = (Some(number), crate::root::LastStart::Unknown);
-            Survey { path: path(number), real_path: path(number), device, content, known, last_start }
+            let backing = Backing { devices: [format!("loop{number}")].into(), ..Backing::default() };
+            Survey {
+                path: path(number),
+                real_path: path(number),
+                device,
+                backing,
+                content,
+                known,
+                last_start,
+            }
         };
         (1..).zip(letters.bytes()).map(disk).collect()
     }
@@ -275,6 +306,37 @@ mod tests {
         refused(&shared("aaa"), RULES, "--allow-shared-device");
         assert!(plan(&shared("aee"), RULES).is_ok());
         assert!(plan(&shared("eee"), Rules { shared_device: SharedDevice::Allowed, ..RULES }).is_ok());
+    }
+
+    /// The first and the last disk are partitions of one device.
+    fn partitioned(letters: &str) -> Vec<Survey> {
+        let mut disks = disks(letters);
+        disks[letters.len() - 1].backing = disks[0].backing.clone();
+        disks
+    }
+
+    #[test]
+    fn partitions_of_one_device_are_refused_only_for_a_new_store_or_a_new_disk() {
+        for letters in ["eee", "aaae"] {
+            refused(&partitioned(letters), RULES, "on the same device (loop1)");
+            assert!(
+                plan(&partitioned(letters), Rules { shared_device: SharedDevice::Allowed, ..RULES }).is_ok()
+            );
+        }
+        for letters in ["aaa", "aae", "aaaea"] {
+            assert!(plan(&partitioned(letters), RULES).is_ok(), "{letters}");
+        }
+    }
+
+    #[test]
+    fn devices_count_as_separate_from_a_start_that_sees_them_all_until_one_that_sees_a_shared_one() {
+        let is_separate = |disks: &[Survey]| plan(disks, RULES).unwrap().known.has_separate_devices;
+        assert!(is_separate(&disks("eee")) && is_separate(&disks("aaa")));
+        for (mut disks, is_kept) in [(disks("aae"), true), (disks("aa"), true), (partitioned("aaa"), false)] {
+            assert!(!is_separate(&disks));
+            disks[1].known.has_separate_devices = true;
+            assert_eq!(is_separate(&disks), is_kept);
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Looks at what a disk holds, before a node is started there.
 
-use super::plan::{MISSING, check_all_present, check_apart, check_together};
+use super::backing::Backing;
+use super::plan::{MISSING, check_all_present, check_apart, check_own_device, check_together};
 use crate::disks::known_disks::KnownDisks;
 use crate::rejoin;
 use crate::root::LastStart;
@@ -26,6 +27,8 @@ pub struct Survey {
     pub real_path: PathBuf,
     /// Of a missing directory: where it would be created. None if that can't be known.
     pub device: Option<u64>,
+    /// The hardware below that file system.
+    pub backing: Backing,
     /// What the directory holds.
     pub content: Content,
     /// The disks that its node has seen in use.
@@ -69,7 +72,15 @@ impl Survey {
         };
         let (path, content) = (path.to_owned(), Content::Unusable(why));
         let (known, last_start) = (KnownDisks::default(), LastStart::Unknown);
-        Survey { real_path: path.clone(), path, device: None, content, known, last_start }
+        Survey {
+            real_path: path.clone(),
+            path,
+            device: None,
+            backing: Backing::default(),
+            content,
+            known,
+            last_start,
+        }
     }
 }
 
@@ -80,6 +91,7 @@ pub async fn check_separate(disks: &Disks) -> Result<(), String> {
         for other in &surveys[..at] {
             check_apart(other, disk)?;
             check_together(other, disk, disks.shared_device)?;
+            check_own_device(other, disk, disks.shared_device)?;
         }
     }
     check_all_present(&surveys, MISSING)
@@ -87,10 +99,13 @@ pub async fn check_separate(disks: &Disks) -> Result<(), String> {
 
 fn look(disk: &dyn Disk, path: &Path, others: &[PathBuf]) -> Survey {
     let resolved = |part: &Path| Some(part.canonicalize().ok()?.join(path.strip_prefix(part).ok()?));
+    let real_path = path.ancestors().find_map(resolved).unwrap_or_else(|| path.to_owned());
+    let device = path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system);
     Survey {
         path: path.to_owned(),
-        real_path: path.ancestors().find_map(resolved).unwrap_or_else(|| path.to_owned()),
-        device: path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system),
+        backing: device.map(|device| Backing::of(disk, &real_path, device)).unwrap_or_default(),
+        real_path,
+        device,
         content: content(disk, path, others).unwrap_or_else(|error| Content::Unusable(error.to_string())),
         known: KnownDisks::read(disk, path),
         last_start: LastStart::read(disk, path).unwrap_or(LastStart::Corrupt),

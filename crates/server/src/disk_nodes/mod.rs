@@ -97,12 +97,6 @@ impl DiskNodes {
             // Whoever expected data looks for disks that are not mounted.
             let _ = esker_cli::terminal::answer("New store: all disks are empty\n");
         }
-        let devices: Vec<u64> = surveys.iter().filter_map(|survey| survey.device).collect();
-        if shared_device == SharedDevice::Allowed
-            && (1..devices.len()).any(|at| devices[..at].contains(&devices[at]))
-        {
-            tracing::warn!("some disks share a device (--allow-shared-device): if it fails, they all do");
-        }
         let credentials = Credentials::derive(endpoint, world).await?;
         let switchboard = Switchboard::new(endpoint.map(|endpoint| endpoint.address.as_str()));
         if let Some(listener) = listener {
@@ -117,6 +111,8 @@ impl DiskNodes {
             is_index_disk: !disks.data_disks().contains(&survey.path),
             blob_index: None,
             has_replica: false,
+            backing: survey.backing.clone(),
+            shared_device,
         };
         let states = watch::Sender::new(surveys.iter().zip(states).map(status).collect::<Vec<_>>());
         let (senders, requests): (Vec<_>, Vec<_>) = surveys.iter().map(|_| mpsc::channel(1)).unzip();
@@ -138,6 +134,7 @@ impl DiskNodes {
             leaving,
             closing: CancellationToken::new(),
         });
+        machine.disks.warn_of_shared_devices();
         let occasion = if has_member { Occasion::BesideMember } else { Occasion::FirstStart };
         let supervise = |(disk, requests)| {
             let DiskStatus { path, state, .. } = machine.status(disk);
@@ -212,6 +209,9 @@ impl DiskNodes {
     pub(crate) fn achieved(&self) -> Option<ClusterSettings> {
         let view = self.machine.nodes.chosen()?.serving().probe.views.latest()?;
         if self.machine.states.borrow().iter().any(|disk| disk.is_index_disk) {
+            return None;
+        }
+        if self.machine.shared_device == SharedDevice::Refused && !self.disks().shared_devices().is_empty() {
             return None;
         }
         // Stripes may survive less than replicas: old ones may lack shards, and new ones have too little parity.

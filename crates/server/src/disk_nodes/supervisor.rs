@@ -5,7 +5,7 @@
 use super::machine::{Machine, Occasion};
 use super::mount_point::check_mounted;
 use super::node_thread::{End, Event, NodeThread, PANICKED};
-use esker_node::disks::plan::{MISSING, check_apart, check_together};
+use esker_node::disks::plan::{MISSING, check_apart, check_own_device, check_together};
 use esker_node::disks::survey::{Content, HANG_SECONDS, Survey};
 use esker_node::disks::{DiskError, DiskState, DiskStatus, StartRequest};
 use esker_node::settings::IndexDisk;
@@ -200,8 +200,10 @@ impl Supervisor {
         timeout(RELEASE_TIMEOUT, self.await_release()).await.map_err(|_| NOT_RELEASED.to_owned())?;
         let (machine, survey) = (&self.machine, self.check().await?);
         machine.known.send_modify(|known| _ = known.paths.insert(survey.path.clone()));
+        machine.states.send_modify(|all| all[self.disk].backing = survey.backing.clone());
         machine.surveys.send_modify(|all| all[self.disk] = survey);
         machine.set_state(self.disk, DiskState::Starting);
+        machine.disks.warn_of_shared_devices();
         Ok(())
     }
 
@@ -220,6 +222,10 @@ impl Supervisor {
         for (other, _) in surveys.iter().zip(states).filter(|(_, status)| status.state.is_active()) {
             check_apart(other, &survey)?;
             check_together(other, &survey, machine.shared_device)?;
+            // A server whose disks have shared a device all along may have nowhere else to put a replacement.
+            if survey.node().is_none() && machine.known.borrow().has_separate_devices {
+                check_own_device(other, &survey, machine.shared_device)?;
+            }
         }
         Ok(survey)
     }
