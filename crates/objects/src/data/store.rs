@@ -98,7 +98,6 @@ struct BlobWriter {
     pending: Pending,
     /// The blob that takes bytes, and how many it has room for.
     current: Option<(mpsc::Sender<Message>, u64)>,
-    length: u64,
     /// The length that the body is expected to have.
     expected: Option<u64>,
     patience: Patience,
@@ -112,7 +111,6 @@ impl BlobWriter {
             puts: JoinSet::new(),
             pending: Pending::new(Arc::clone(&data.metadata), Arc::clone(&data.storage), id),
             current: None,
-            length: 0,
             expected,
             patience: Patience::default(),
         }
@@ -142,10 +140,11 @@ impl BlobWriter {
             };
             let take = bytes.len().min(PIECE_BYTES_MAX).min(usize::try_from(room).unwrap_or(usize::MAX));
             let piece = bytes.split_to(take);
+            // Before the piece leaves, so that a discard covers it.
+            self.pending.length += take as u64;
             if sender.send(Message::Piece(piece)).await.is_err() {
                 return Err(self.failure().await);
             }
-            self.length += take as u64;
             self.current = self.rest_of(sender, room - take as u64).await?;
         }
         Ok(())
@@ -171,11 +170,12 @@ impl BlobWriter {
             self.join_one().await?;
         }
         self.pending.stripes.room().await;
-        let chunk = u32::try_from(self.length / CHUNK_BYTES).map_err(|_| ErrorCode::EntityTooLarge)?;
+        let chunk =
+            u32::try_from(self.pending.length / CHUNK_BYTES).map_err(|_| ErrorCode::EntityTooLarge)?;
         let id = BlobId { data: self.pending.data, chunk };
-        self.pending.length = (u64::from(chunk) + 1) * CHUNK_BYTES;
         let (sender, receiver) = mpsc::channel(PIECES_WAITING);
-        let length = self.expected.map(|expected| expected.saturating_sub(self.length).min(CHUNK_BYTES));
+        let length =
+            self.expected.map(|expected| expected.saturating_sub(self.pending.length).min(CHUNK_BYTES));
         let hint = PutHint { length, patience: self.patience.clone() };
         let (storage, stripes) = (Arc::clone(&self.storage), Arc::clone(&self.pending.stripes));
         let put = async move { put_blob(&*storage, &stripes, id, hint, receiver).await };
