@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::pairs::{Paged, UntilError};
-use crate::{Batch, Damage, Direction, KeyRange, Keyspace, KvError};
+use crate::{Batch, Damage, Direction, KeyRange, Keyspace, KvError, Reserve};
 
 /// What a commit survives once it has returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +93,15 @@ pub trait Engine: Send + Sync + Debug + 'static {
     /// # Errors
     /// A failed read.
     fn disk_bytes(&self) -> Result<u64, KvError>;
+
+    /// How many more bytes its disk can take before flushes and merges must wait. Callers check this before they add rows that
+    /// they could refuse.
+    fn spare_bytes(&self) -> u64 {
+        u64::MAX
+    }
+
+    /// Tells the engine the reserve of its disk, if that is not the [default](Reserve::of_disk) for one engine.
+    fn set_reserve(&self, _reserve: Reserve) {}
 
     /// The corruption that a read, a compaction or a [scrub](Self::scrub) has found, also in an earlier process. Rows outside
     /// the corrupt blocks stay readable.

@@ -216,6 +216,12 @@ pub(crate) fn free_bytes(path: &Path) -> io::Result<u64> {
     Ok(space.f_bavail.saturating_mul(space.f_frsize))
 }
 
+/// The device number and the size in bytes of the file system of `path`.
+pub(crate) fn file_system(path: &Path) -> io::Result<(u64, u64)> {
+    let space = rustix::fs::statvfs(path)?;
+    Ok((std::fs::metadata(path)?.dev(), space.f_blocks.saturating_mul(space.f_frsize)))
+}
+
 /// Pretends that the file was never written to.
 #[cfg(test)]
 pub(crate) fn age_for_test(path: &Path) -> io::Result<()> {

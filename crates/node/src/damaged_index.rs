@@ -70,7 +70,14 @@ fn open_at(
         memtable_bytes: settings.share_of(whole.memtable_bytes),
         write_buffer_bytes: settings.share_of(whole.write_buffer_bytes),
     };
-    let open = || esker_kv::open(settings.engine, path, &options);
+    let open = || {
+        esker_kv::open(settings.engine, path, &options).inspect(|engine| {
+            // Engines are always on real disks.
+            if let Ok(space) = esker_env::Disk::space(&esker_env::OsDisk, path) {
+                engine.set_reserve(esker_kv::Reserve(settings.free_space_at(path).bytes(space)));
+            }
+        })
+    };
     let replace = |damage: &dyn Display| {
         tracing::error!(%damage, "the index is corrupt; rebuilding it from other nodes. Check the disk");
         esker_kv::put_aside(path)?;

@@ -178,7 +178,7 @@ pub fn roles(
             None => damaged_index::open_cache(settings, &dir.kv())?,
         };
         if metadata {
-            opened.wal = Some(replica_log(world, dir, &*engine, index, others)?);
+            opened.wal = Some(replica_log(settings, world, dir, &*engine, index, others)?);
         } else if is_absent {
             purge_replica(&**disk, dir, Some(&*engine))?;
         }
@@ -216,6 +216,7 @@ pub(crate) fn purge_replica(
 }
 
 fn replica_log(
+    settings: &Settings,
     world: &World,
     dir: &DataDir,
     engine: &dyn Engine,
@@ -223,7 +224,7 @@ fn replica_log(
     others: &[String],
 ) -> Result<Wal, StartError> {
     let disk = &world.disk;
-    let open = || log(world, dir, engine);
+    let open = || log(settings, world, dir, engine);
     let wal = match damaged_log::is_replaceable(others, Remedy::by_rows(engine, dir.node())) {
         true => damaged_log::open(&**disk, dir, engine, tuned_log_options(world, dir).segment_bytes, open)?,
         false => open()?,
@@ -268,6 +269,17 @@ pub fn open_log(world: &World, dir: &DataDir, path: &Path) -> Result<(Wal, esker
     Wal::open(&world.disk, &world.random, path, &tuned_log_options(world, dir))
 }
 
+/// The same for the log that the node runs with, which leaves the disk's reserve alone.
+pub(crate) fn open_serving_log(
+    settings: &Settings,
+    world: &World,
+    dir: &DataDir,
+) -> Result<(Wal, esker_wal::Recovery), WalError> {
+    let disk_reserve_bytes = settings.free_space().bytes(world.disk.space(dir.path())?);
+    let options = WalOptions { disk_reserve_bytes, ..tuned_log_options(world, dir) };
+    Wal::open(&world.disk, &world.random, &dir.wal(), &options)
+}
+
 fn tuned_log_options(world: &World, dir: &DataDir) -> WalOptions {
     let mut options = log_options(dir);
     world.hooks.tune_log(&mut options);
@@ -283,8 +295,8 @@ pub fn log_options(dir: &DataDir) -> WalOptions {
     WalOptions::new(wal_identity)
 }
 
-fn log(world: &World, dir: &DataDir, engine: &dyn Engine) -> Result<Wal, StartError> {
-    let (wal, recovery) = open_log(world, dir, &dir.wal()).map_err(|error| match error {
+fn log(settings: &Settings, world: &World, dir: &DataDir, engine: &dyn Engine) -> Result<Wal, StartError> {
+    let (wal, recovery) = open_serving_log(settings, world, dir).map_err(|error| match error {
         // No checksum covers the format's number, and the marker keeps this release from a later one's log.
         damage @ (WalError::Corrupt { .. } | WalError::UnsupportedFormat { .. }) => {
             StartError::LogDamaged { damage, remedy: Remedy::by_rows(engine, dir.node()) }

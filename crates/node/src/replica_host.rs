@@ -138,7 +138,7 @@ impl ReplicaHost {
                 Some(engine) => engine.clone(),
                 None => damaged_index::open_cache(settings, &dir.kv())?.0,
             };
-            let wal = Arc::new(open_stores::open_log(world, dir, &dir.wal())?.0);
+            let wal = Arc::new(open_stores::open_serving_log(settings, world, dir)?.0);
             Ok::<_, StartError>((Stores { wal, engine }, departure))
         };
         let (stores, departure) = esker_env::spawn_blocking(open).await??;

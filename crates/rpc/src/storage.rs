@@ -117,6 +117,8 @@ pub struct StorageUsage {
     pub capacity_bytes: u64,
     /// What is free on them.
     pub free_bytes: u64,
+    /// The part of that which uploads can't take. Earlier releases say 0.
+    pub reserved_bytes: u64,
     /// Blobs that are stored.
     pub blobs: u64,
     /// Their bytes.

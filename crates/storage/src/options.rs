@@ -2,7 +2,7 @@
 
 use crate::datadir::DataDir;
 use esker_env::{Clock, Disk, DiskSpace, Random};
-use esker_kv::Engine;
+use esker_kv::{Engine, Reserve, scale_to_disk};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,8 +44,10 @@ pub struct StorageOptions {
 /// The watermark below which new data is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FreeSpace {
-    /// 2 % of the disk, at most 256 MiB.
+    /// The [default](Reserve::of_disk) for the size of the disk.
     Proportional,
+    /// The same for a disk that may also hold the blob indexes of so many others.
+    Hosting(u64),
     /// This many bytes.
     Bytes(u64),
 }
@@ -54,9 +56,30 @@ impl FreeSpace {
     /// The watermark on a disk with this space, in bytes.
     pub fn bytes(self, space: DiskSpace) -> u64 {
         match self {
-            FreeSpace::Proportional => (space.total_bytes / 50).min(256 * MIB),
+            FreeSpace::Proportional => Reserve::of_disk(space.total_bytes, 0).0,
+            FreeSpace::Hosting(indexes) => Reserve::of_disk(space.total_bytes, indexes).0,
             FreeSpace::Bytes(bytes) => bytes,
         }
+    }
+}
+
+impl StorageOptions {
+    /// The same with segments so small that the reserve of this disk has room to compact one.
+    pub(crate) fn fitted_to(self, space: Option<DiskSpace>) -> StorageOptions {
+        let disk_bytes = space.map_or(u64::MAX, |space| space.total_bytes);
+        let scaled = |bytes: u64, least: u64| scale_to_disk(bytes, disk_bytes).max(least).min(bytes);
+        StorageOptions {
+            segment_bytes: scaled(self.segment_bytes, 16 * MIB),
+            allocate_bytes: scaled(self.allocate_bytes, 4 * MIB),
+            ..self
+        }
+    }
+
+    /// The part of the free space that uploads can't count on.
+    pub(crate) fn reserved_bytes(&self, space: DiskSpace) -> u64 {
+        // A file grows by steps, and keeps a reserve for deletions behind them.
+        let step = self.allocate_bytes.saturating_add(2 * self.delete_reserve_bytes);
+        self.free_space.bytes(space).saturating_add(step).min(space.available_bytes)
     }
 }
 

@@ -59,6 +59,7 @@ impl SegmentStore {
         start: IndexStart,
     ) -> Result<(SegmentStore, OpenReport), OpenError> {
         let mut recovered = recover::read(&parts, start)?;
+        let options = options.fitted_to(parts.disk.space(&parts.place.segments).ok());
         let log = Log::new(&parts, &options, recovered.next_number);
         let mut report = std::mem::take(&mut recovered.report);
         recover::settle(&recovered, &mut report, |losers| {
@@ -113,7 +114,9 @@ impl SegmentStore {
         let facts = self.segment_facts().await?;
         maintain::publish(&self.core, &facts);
         let mut removed = 0;
-        for segment in maintain::plan(&facts, self.core.options.segment_bytes) {
+        for segment in
+            maintain::plan(&facts, self.core.options.segment_bytes, maintain::pressure(&self.core).await?)
+        {
             removed += u64::from(self.compact_segment(segment, throttle).await?.removed);
         }
         Ok(removed)

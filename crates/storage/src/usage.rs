@@ -30,6 +30,7 @@ impl Core {
         Ok(StorageUsage {
             capacity_bytes: space.total_bytes,
             free_bytes: space.available_bytes,
+            reserved_bytes: self.options.reserved_bytes(space),
             blobs: totals.blobs,
             live_bytes: totals.bytes,
             dead_bytes,

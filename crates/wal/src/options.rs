@@ -14,6 +14,8 @@ pub struct WalOptions {
     pub segment_bytes: u64,
     /// How many empty segments are kept ready, at least 1. Default: 1.
     pub spare_segments: usize,
+    /// The free space that the log leaves on its disk, in bytes, once it has a full segment that a purge could recycle. Default: 0.
+    pub disk_reserve_bytes: u64,
     /// How many bytes of records may wait for the disk before appends wait too; at least 64 KiB. Each record
     /// counts 64 bytes more than its payload, so that their number is bounded as well. Default: 32 MiB.
     pub queue_bytes_max: u64,
@@ -28,6 +30,7 @@ impl WalOptions {
             identity,
             segment_bytes: 64 << 20,
             spare_segments: 1,
+            disk_reserve_bytes: 0,
             queue_bytes_max: 32 << 20,
             cache_bytes_max: 16 << 20,
         }

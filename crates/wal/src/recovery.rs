@@ -119,7 +119,7 @@ pub(crate) fn recover(
     };
     disk.sync_dir(dir)?;
     recovered.synced.record(&recovered.active);
-    recovered.pool.refill()?;
+    recovered.pool.refill(recovered.files.len())?;
     Ok(recovered)
 }
 

@@ -36,6 +36,7 @@ pub(crate) struct Pool {
     dir: PathBuf,
     identity: [u8; 32],
     segment_bytes: u64,
+    disk_reserve_bytes: u64,
     spares_wanted: usize,
     spares: Vec<PathBuf>,
     next_spare: u64,
@@ -54,6 +55,7 @@ impl Pool {
             dir,
             identity: options.identity,
             segment_bytes: options.segment_bytes,
+            disk_reserve_bytes: options.disk_reserve_bytes,
             spares_wanted: options.spare_segments,
             spares: Vec::new(),
             next_spare: 0,
@@ -95,9 +97,12 @@ impl Pool {
         self.disk.space(&self.dir).map_or(u64::MAX, |space| space.available_bytes)
     }
 
-    /// Makes the spare segments that are missing, as far as there is space.
-    pub(crate) fn refill(&mut self) -> Result<(), WalError> {
-        while self.missing() > 0 {
+    /// Makes the spare segments that are missing, as far as there is space, for a log that has so many in use.
+    pub(crate) fn refill(&mut self, segments: usize) -> Result<(), WalError> {
+        // With a single segment there is none to recycle, and the log would end with it.
+        let left = if segments > 1 { self.disk_reserve_bytes } else { 0 };
+        // Merely trying would harm others: ext4 hands out all that it has before it fails.
+        while self.missing() > 0 && self.disk_free_bytes().saturating_sub(left) >= self.segment_bytes {
             match self.make()? {
                 Some(path) => self.spares.push(path),
                 None => break,

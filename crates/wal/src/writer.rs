@@ -333,7 +333,8 @@ impl Writer {
                 }
             }
         }
-        self.pool.refill()?;
+        let segments = self.shared.lock().files.len();
+        self.pool.refill(segments)?;
         self.publish_space();
         self.publish_missing_spares();
         Ok(())

@@ -6,14 +6,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use fjall::{AbstractTree as _, AnyTree};
 
 use super::Ordered;
+use super::room::{Budget, Room};
 use super::synced::SyncedCommits;
 use super::writeout::WriteOut;
+use crate::KvError;
 use crate::damage::DamageRecord;
 use crate::group::GroupSync;
-use crate::{KvError, files};
 
-/// Enough for the small files that any change of tables writes, in bytes.
-const FLOOR_BYTES: u64 = 512 << 10;
 /// An optional flush adds no run to a level zero that has so many: commits stall at 18.
 const LEVEL_ZERO_RUNS_MAX: usize = 8;
 
@@ -21,6 +20,7 @@ const LEVEL_ZERO_RUNS_MAX: usize = 8;
 pub(super) struct Background {
     pub(super) db: fjall::Database,
     pub(super) path: PathBuf,
+    pub(super) budget: Arc<Budget>,
     pub(super) home: fjall::Keyspace,
     pub(super) order: Arc<Mutex<Ordered>>,
     pub(super) commits: Arc<GroupSync>,
@@ -29,25 +29,6 @@ pub(super) struct Background {
     pub(super) damage: Arc<DamageRecord>,
     /// Held during a major compaction and during a rewrite.
     pub(super) compactions: Arc<Mutex<()>>,
-}
-
-/// The free space of the store's disk.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Room {
-    free_bytes: u64,
-    memtable_bytes: u64,
-}
-
-impl Room {
-    /// Whether tables can be dropped.
-    pub(super) fn has_floor(self) -> bool {
-        self.free_bytes >= FLOOR_BYTES
-    }
-
-    /// What is left once the memtables are flushed, which may happen at any time.
-    pub(super) fn spare_bytes(self) -> u64 {
-        self.free_bytes.saturating_sub(self.memtable_bytes + FLOOR_BYTES)
-    }
 }
 
 impl Background {
@@ -69,11 +50,7 @@ impl Background {
     }
 
     pub(super) fn room(&self) -> Room {
-        Room {
-            // A disk that can't tell is assumed to have space, as the log assumes.
-            free_bytes: files::free_bytes(&self.path).unwrap_or(u64::MAX),
-            memtable_bytes: self.callers_spaces().map(|space| space.tree.active_memtable().size()).sum(),
-        }
+        self.budget.room(&self.spaces())
     }
 
     pub(super) fn may_add_run(tree: &AnyTree) -> bool {

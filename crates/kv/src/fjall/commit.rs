@@ -99,7 +99,9 @@ impl FjallEngine {
             let is_stuck =
                 || is_piled_up() && self.damage.get().is_some_and(|damage| damage.stops_compaction);
             self.wait_until("commit", || {
-                (space.tree.sealed_memtable_count() < SEALED_MEMTABLES_MAX && !is_piled_up()) || is_stuck()
+                (space.tree.sealed_memtable_count() < SEALED_MEMTABLES_MAX
+                    && (!is_piled_up() || self.budget.is_jammed(space)))
+                    || is_stuck()
             })?;
             if is_stuck() {
                 return Err(KvError::corruption("commit", "a corrupt table has stopped compaction"));

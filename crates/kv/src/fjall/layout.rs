@@ -4,7 +4,7 @@ use fjall::{AbstractTree as _, AnyTree};
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
 use lsm_tree::{InternalValue, SeqNo, Slice, Table};
 
-use super::merging::{FIRST_LEVEL_TABLES, TABLE_BYTES};
+use super::merging::FIRST_LEVEL_TABLES;
 
 /// Each level holds this many times as much as the one above it.
 const LEVEL_RATIO: u64 = 10;
@@ -92,9 +92,9 @@ impl Layout {
 
     /// An upper bound on the input of the next merge, in bytes. lsm-tree doesn't expose its choice, so this follows
     /// `compaction/leveled/mod.rs` of 3.1.10.
-    pub(super) fn next_merge_bytes(&self) -> u64 {
+    pub(super) fn next_merge_bytes(&self, table_bytes: u64) -> u64 {
         let is_over = |runs: &[Run], depth: u32| {
-            size(runs.iter().flatten()) > TABLE_BYTES * u64::from(FIRST_LEVEL_TABLES) * LEVEL_RATIO.pow(depth)
+            size(runs.iter().flatten()) > table_bytes * u64::from(FIRST_LEVEL_TABLES) * LEVEL_RATIO.pow(depth)
         };
         // When all levels are full, the empty one above them becomes the first, and each of them may hold more.
         let adds_level = self.0.get(1).is_some_and(Vec::is_empty)

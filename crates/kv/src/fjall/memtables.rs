@@ -36,10 +36,10 @@ impl JournalPile {
     const SEALED_MAX: usize = 3;
 
     /// Whether all keyspaces must be written out now, given the number of sealed journals: once for each journal too many.
-    /// More often would make many small tables while the first ones are on their way.
-    pub(super) fn is_too_high(&mut self, sealed: usize) -> bool {
+    /// More often would make many small tables while the first ones are on their way. A tight disk has room for none.
+    pub(super) fn is_too_high(&mut self, sealed: usize, is_tight: impl FnOnce() -> bool) -> bool {
         let before = std::mem::replace(&mut self.sealed, sealed);
-        sealed > Self::SEALED_MAX && sealed > before
+        sealed > before && (sealed > Self::SEALED_MAX || is_tight())
     }
 }
 
@@ -69,7 +69,8 @@ mod tests {
         let mut pile = JournalPile::default();
         let looks = [(3, false), (4, true), (4, false), (5, true), (5, false), (1, false), (4, true)];
         for (sealed, is_too_high) in looks {
-            assert_eq!(pile.is_too_high(sealed), is_too_high, "{sealed} journals");
+            assert_eq!(pile.is_too_high(sealed, || false), is_too_high, "{sealed} journals");
         }
+        assert_eq!([0, 1, 1].map(|sealed| pile.is_too_high(sealed, || true)), [false, true, false]);
     }
 }

@@ -23,21 +23,18 @@ use super::worker::Worker;
 use crate::{KvError, wait};
 
 /// The first level holds four tables of this size, each further one ten times as many. A flush adds a few megabytes and
-/// rewrites the first level, so that level must stay small.
+/// rewrites the first level, so that level must stay small. Small disks have smaller tables.
 pub(super) const TABLE_BYTES: u64 = 16 * 1024 * 1024;
 /// Also the number of tables at which level zero is merged.
 pub(super) const FIRST_LEVEL_TABLES: u8 = 4;
-/// A merge that may not fit on the disk is put off until level zero has so many runs. Then it is tried, since commits would
-/// soon stall for good, deletions included.
-const URGENT_RUNS: usize = 16;
 
 /// The strategy for fjall's own thread: it only moves tables to another level, which rewrites nothing.
 pub(super) fn only_moves() -> Arc<Leveled> {
     Arc::new(Leveled::default().with_l0_threshold(u8::MAX))
 }
 
-fn strategy() -> Arc<Leveled> {
-    Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES).with_l0_threshold(FIRST_LEVEL_TABLES))
+fn strategy(table_bytes: u64) -> Arc<Leveled> {
+    Arc::new(Leveled::default().with_table_target_size(table_bytes).with_l0_threshold(FIRST_LEVEL_TABLES))
 }
 
 /// The thread. It hears of every keyspace whose memtable is being flushed.
@@ -103,14 +100,14 @@ fn run(store: &Background, growing: &Receiver<fjall::Keyspace>) -> Result<(), Kv
 /// Merges some tables of the keyspace if it has too many and the disk has room. Returns whether its tables changed.
 fn merge(store: &Background, space: &fjall::Keyspace) -> Result<bool, KvError> {
     let before = space.tree.current_version().id();
-    let input_bytes = Layout::of(&space.tree).next_merge_bytes();
+    let input_bytes = Layout::of(&space.tree).next_merge_bytes(store.budget.table_bytes);
     // Indexes and filters come on top of the rows.
-    let fits = input_bytes == 0 || input_bytes + input_bytes / 8 <= store.room().spare_bytes();
-    if !fits && space.tree.l0_run_count() < URGENT_RUNS {
+    let Some(_claim) = store.budget.claim_merge(space.id(), store.room(), input_bytes + input_bytes / 8)
+    else {
         return Ok(false);
-    }
+    };
     let collectable = store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-    let merged = space.tree.compact(strategy(), collectable);
+    let merged = space.tree.compact(strategy(store.budget.table_bytes), collectable);
     merged.map_err(|error| fjall_error("merge tables", error.into()))?;
     Ok(space.tree.current_version().id() != before)
 }
@@ -140,8 +137,8 @@ mod tests {
             space.tree.flush(&space.tree.get_flush_lock(), 0).unwrap();
             loop {
                 let (version, first_new) = (space.tree.current_version().id(), space.tree.next_table_id());
-                let predicted = Layout::of(&space.tree).next_merge_bytes();
-                space.tree.compact(strategy(), db.seqno()).unwrap();
+                let predicted = Layout::of(&space.tree).next_merge_bytes(TABLE_BYTES);
+                space.tree.compact(strategy(TABLE_BYTES), db.seqno()).unwrap();
                 let written = size(Layout::of(&space.tree).tables().filter(|table| table.id() >= first_new));
                 assert!(written <= predicted + predicted / 100, "flush {flush}: {written} > {predicted}");
                 predictions.push(predicted);

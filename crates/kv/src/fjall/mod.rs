@@ -35,6 +35,7 @@ mod reclaim;
 mod recover;
 mod retire;
 mod rewrite;
+mod room;
 mod salvage;
 mod scrub;
 mod sealing;
@@ -57,15 +58,18 @@ use fjall::AbstractTree as _;
 use crate::damage::DamageRecord;
 use crate::group::GroupSync;
 use crate::keyspace::check_name;
-use crate::{Batch, Damage, Durability, Engine, Keyspace, KvError, Options, Pace, View, files, telemetry};
+use crate::{
+    Batch, Damage, Durability, Engine, Keyspace, KvError, Options, Pace, Reserve, View, files, telemetry,
+};
 use background::Background;
 use chores::Chores;
 use error::{fjall_error, io_error};
 use examine::{Newest, examine};
 use lease::SequenceLease;
-use memtables::{JournalPile, MemtablePolicy};
+use memtables::JournalPile;
 use merging::Merging;
 use recover::{create_options, newest_journal, open_database};
+use room::Budget;
 pub use salvage::{Commits, Gap, Salvage, SalvagedRow, SalvagedRows};
 pub use scrub::find_corrupt_file;
 use scrub::scrub;
@@ -88,7 +92,7 @@ pub struct FjallEngine {
     chores: Chores,
     db: fjall::Database,
     path: PathBuf,
-    policy: MemtablePolicy,
+    budget: Arc<Budget>,
     home: fjall::Keyspace,
     spaces: RwLock<Arc<Spaces>>,
     /// Held while commits are applied, snapshots taken, memtables sealed and keyspaces made or dropped.
@@ -170,9 +174,11 @@ impl FjallEngine {
             handed_over: handed_over(spaces.values().chain([&home])),
         };
         let order = Arc::new(Mutex::new(order));
+        let budget = Arc::new(Budget::new(path, options));
         let merging = Merging::start(Background {
             db: db.clone(),
             path: path.to_owned(),
+            budget: Arc::clone(&budget),
             home: home.clone(),
             order: Arc::clone(&order),
             commits: Arc::clone(&group),
@@ -181,14 +187,13 @@ impl FjallEngine {
             damage: Arc::clone(&damage),
             compactions: Arc::default(),
         })?;
-        let policy = MemtablePolicy { one: options.memtable_bytes, all: options.write_buffer_bytes };
         Ok(Self {
             merging,
             write_out,
             chores,
             db,
             path: path.to_owned(),
-            policy,
+            budget,
             home,
             spaces: RwLock::new(Arc::new(spaces)),
             order,
@@ -307,6 +312,14 @@ impl Engine for FjallEngine {
 
     fn disk_bytes(&self) -> Result<u64, KvError> {
         files::allocated_bytes(&self.path).map_err(|e| KvError::io("measure the store", e))
+    }
+
+    fn spare_bytes(&self) -> u64 {
+        self.budget.room(self.spaces().values()).spare_bytes()
+    }
+
+    fn set_reserve(&self, reserve: Reserve) {
+        self.budget.set_reserve(reserve);
     }
 
     fn damage(&self) -> Option<Damage> {

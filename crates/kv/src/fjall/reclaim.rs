@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 use fjall::{AbstractTree as _, AnyTree};
 use lsm_tree::{Table, TableId};
 
-use super::background::{Background, Room};
+use super::background::Background;
 use super::error::fjall_error;
 use super::layout::{Layout, first_key, size};
 use super::merging::only_moves;
 use super::rewrite::Rewrite;
+use super::room::Room;
 use super::survey::{DeadBytes, Survey, Tombstones};
 use crate::KvError;
 
@@ -107,11 +108,13 @@ impl Reclaimer {
             return Ok(if has_read { Progress::Read } else { Progress::None });
         };
         let bytes = size(&rewrite.tables);
-        let deferral = match rewrite.live_bytes(&layout) {
+        let counted = rewrite.live_bytes(&layout);
+        let claim = counted.as_ref().ok().filter(|live| fits(**live)).and_then(|live| room.claim(*live));
+        let deferral = match counted {
             Ok(live_bytes) if bytes.saturating_sub(live_bytes) < bytes / EXACT_DEAD_SHARE => {
                 Deferral::TooAlive { estimate }
             }
-            Ok(live_bytes) if !fits(live_bytes) => Deferral::NoRoom { estimate, live_bytes },
+            Ok(live_bytes) if claim.is_none() => Deferral::NoRoom { estimate, live_bytes },
             Ok(live_bytes) => match replace(store, space, &rewrite, live_bytes)? {
                 Ok(progress) => {
                     if progress != Progress::Read {

@@ -25,8 +25,8 @@ const FULL_BYTES: u64 = 64_000_000;
 const WORTHWHILE_BYTES: u64 = 4 << 20;
 /// Bounds the writes for padding to about 1 MB/s.
 const PADDING_INTERVAL: Duration = Duration::from_secs(60);
-/// Padding leaves this much of the disk free. With less, a node may refuse deletions.
-const MARGIN_BYTES: u64 = 33 << 20;
+/// For the last piece, and the commits meanwhile.
+const MARGIN_BYTES: u64 = 4 << 20;
 /// Commits wait for one piece at most.
 const PIECE_BYTES: usize = 1 << 20;
 const ROW: &str = "padding";
@@ -50,11 +50,11 @@ impl JournalRetirement {
 
     /// Takes the next step, if the disk has room for it.
     pub(super) fn step(&mut self, store: &Background, now: Instant) -> Result<(), KvError> {
-        let spare_bytes = store.room().spare_bytes();
+        let room = store.room();
         if store.db.journal_count() > 1 {
-            return if spare_bytes > 0 { store.free_journals() } else { Ok(()) };
+            return if room.fits_memtables() { store.free_journals() } else { Ok(()) };
         }
-        if spare_bytes < MARGIN_BYTES
+        if room.spare_bytes() < MARGIN_BYTES
             || self.freed_bytes < WORTHWHILE_BYTES
             || self.tried_at.is_some_and(|at| now < at + PADDING_INTERVAL)
         {
@@ -69,8 +69,8 @@ impl JournalRetirement {
             Ok(Some((file, used_bytes))) => {
                 // Also without room, so that the journal isn't read again and again.
                 self.tried_at = Some(now);
-                let has_room = FULL_BYTES.saturating_sub(used_bytes) + MARGIN_BYTES <= spare_bytes;
-                if has_room && pad(store, &file, used_bytes)? {
+                let claim = room.claim(FULL_BYTES.saturating_sub(used_bytes) + MARGIN_BYTES);
+                if claim.is_some() && pad(store, &file, used_bytes)? {
                     self.freed_bytes = 0;
                     store.tick()?;
                 }

@@ -23,17 +23,26 @@ pub(super) fn handed_over<'a>(spaces: impl Iterator<Item = &'a fjall::Keyspace>)
 }
 
 impl FjallEngine {
-    /// Seals the memtables that are to be written out now.
+    /// Seals the memtables that are to be written out now. Without room, their rows stay in memory and in the journal.
     pub(super) fn seal_full_memtables(&self, spaces: &Spaces, order: &mut Ordered) -> Result<(), KvError> {
         // Our own rows, too: a journal stays until all that it has is written out.
-        let all: BTreeMap<u64, &fjall::Keyspace> =
-            spaces.values().chain([&self.home]).map(|space| (space.id(), space)).collect();
-        if order.pile.is_too_high(self.db.journal_count().saturating_sub(1)) {
+        let all: BTreeMap<u64, &fjall::Keyspace> = spaces
+            .values()
+            .chain([&self.home])
+            .filter(|space| !self.budget.is_jammed(space))
+            .map(|space| (space.id(), space))
+            .collect();
+        let room = || self.budget.room(spaces.values());
+        let sealed_journals = self.db.journal_count().saturating_sub(1);
+        if order.pile.is_too_high(sealed_journals, || room().is_tight()) && room().fits_memtables() {
             return all.values().try_for_each(|space| self.free_journals(space, order));
         }
         let sizes: Vec<_> =
             all.iter().map(|(id, space)| (*id, space.tree.active_memtable().size())).collect();
-        let full = self.policy.plan(&sizes);
+        let full = self.budget.memtables.plan(&sizes);
+        if full.is_empty() || room().spare_bytes() == 0 {
+            return Ok(());
+        }
         full.iter().filter_map(|id| all.get(id)).try_for_each(|space| self.seal(space, order))
     }
 
@@ -79,7 +88,7 @@ impl Background {
     pub(super) fn flush(&self, id: u64) -> Result<(), KvError> {
         let mut order = self.order("flush")?;
         let Some(space) = self.callers_spaces().find(|space| space.id() == id) else { return Ok(()) };
-        let has_room = self.room().spare_bytes() > 0 && Background::may_add_run(&space.tree);
+        let has_room = self.room().fits_memtables() && Background::may_add_run(&space.tree);
         if has_room && space.tree.sealed_memtable_count() == 0 {
             self.seal(&space, &mut order)
         } else {
@@ -101,7 +110,7 @@ impl Background {
 
     fn seal_tick(&self, order: &mut Ordered) -> Result<(), KvError> {
         // With flushes piling up, the insert would wait for them, and commits with it.
-        if self.home.tree.sealed_memtable_count() > 0 {
+        if self.home.tree.sealed_memtable_count() > 0 || self.budget.is_jammed(&self.home) {
             return Ok(());
         }
         self.home.insert(TICK, "").map_err(|e| fjall_error("flush", e))?;

@@ -73,12 +73,14 @@ impl Upkeep {
         let spaces: Vec<_> = store.callers_spaces().collect();
         self.reclaimers.retain(|id, _| spaces.iter().any(|space| space.id() == *id));
         let (mut has_worked, mut freed_bytes) = (false, 0);
-        for space in spaces.iter().filter(|space| self.is_idle || has_large_rows(space)) {
+        // Deletions must give space back before they have used up the reserve.
+        let is_eager = self.is_idle || store.room().is_tight();
+        for space in spaces.iter().filter(|space| is_eager || has_large_rows(space)) {
             let reclaimer = self.reclaimers.entry(space.id()).or_default();
             if is_check {
                 reclaimer.read_memtable(store, space);
                 let awaiting_flush = reclaimer.awaiting_flush(space);
-                if awaiting_flush >= BUSY_FLUSH_BYTES || (self.is_idle && awaiting_flush > 0) {
+                if awaiting_flush >= BUSY_FLUSH_BYTES || (is_eager && awaiting_flush > 0) {
                     store.flush(space.id())?;
                 }
             }

@@ -5,6 +5,7 @@
 
 mod contract;
 mod corruption;
+mod full;
 mod journals;
 mod reclaim;
 mod steps;

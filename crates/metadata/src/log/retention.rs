@@ -55,6 +55,8 @@ pub(crate) struct LogUsage {
     pub(crate) expired: Option<u64>,
     /// Whether the entries keep so much of other groups' log on disk that they must go even if a follower lacks them (scale 4).
     pub(crate) pins_others: bool,
+    /// Whether the log is about to run out, so that expired entries must go even if a follower lacks them.
+    pub(crate) is_full: bool,
     /// The last entry that each member has acknowledged; empty unless this replica leads.
     pub(crate) matched: BTreeMap<NodeId, Option<u64>>,
     /// Whether the disk has space for a longer log than usual.
@@ -78,7 +80,8 @@ impl Retention {
 
     /// Updates the pins, and returns the index up to which the log may be purged. It never decreases.
     pub(crate) fn release(&self, usage: &LogUsage, now: Instant) -> Option<u64> {
-        let expired = usage.matched.values().copied().fold(usage.expired, Option::min);
+        let expired =
+            usage.matched.values().copied().filter(|_| !usage.is_full).fold(usage.expired, Option::min);
         let expired = if usage.pins_others { Some(usage.synced) } else { expired };
         let unpinned = usage.synced.checked_sub(self.entries_kept).max(expired);
         let mut state = self.lock();
@@ -135,6 +138,7 @@ mod tests {
             synced,
             expired: None,
             pins_others: false,
+            is_full: false,
             matched: BTreeMap::from([(REPLICA, matched)]),
             room: Room::Enough,
         }
@@ -153,6 +157,14 @@ mod tests {
         let (retention, now) = (Retention::new(KEPT, IDLE_MAX), Instant::now());
         assert_eq!(retention.release(&usage(5, Some(2)), now), None);
         assert_eq!(retention.release(&LogUsage { pins_others: true, ..usage(5, Some(2)) }, now), Some(5));
+    }
+
+    #[test]
+    fn a_full_log_keeps_no_expired_entries_for_a_follower() {
+        let (retention, now) = (Retention::new(KEPT, IDLE_MAX), Instant::now());
+        let lagging = LogUsage { expired: Some(6), ..usage(8, Some(2)) };
+        assert_eq!(retention.release(&lagging, now), Some(2));
+        assert_eq!(retention.release(&LogUsage { is_full: true, ..lagging }, now), Some(6));
     }
 
     #[test]

@@ -23,8 +23,7 @@ use crate::clocks::{GroupTime, Reading};
 use crate::log::Retention;
 use crate::network::followers::Lacks;
 use crate::network::{
-    Client, Conditions, Destination, Followers, Link, NoWay, Peers, Room, commit_notices, convert,
-    send_snapshot,
+    Client, Conditions, Destination, Followers, Link, NoWay, Peers, commit_notices, convert, send_snapshot,
 };
 use crate::node::{Observer, are_two};
 use crate::proto;
@@ -241,8 +240,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         let reply = self.own.peers.call(to, Method::RaftAppend, timeout, message, unary).await;
         let reply = reply.map_err(|status| self.failed(RPCTypes::AppendEntries, timeout, &status))?;
         time.heard(NodeId(self.target), Timestamp(reply.clock_micros), sent);
-        let room = if reply.full { Room::None } else { Room::Enough };
-        self.own.conditions.heard(NodeId(self.target), room);
+        self.own.conditions.heard(NodeId(self.target), &reply);
         let reply = convert::read_append_reply(reply, &rpc).map_err(malformed)?;
         self.compare(&reply)?;
         match self.link {

@@ -5,10 +5,14 @@ use std::sync::{Mutex, PoisonError};
 
 use esker_types::NodeId;
 
+use crate::proto::AppendReply;
+
 /// Which peers have a full disk. A leader that has one itself looks for another node to lead.
 #[derive(Debug, Default)]
 pub(crate) struct Conditions {
     full: Mutex<BTreeSet<NodeId>>,
+    /// Those of them that need the rest for deletions.
+    exhausted: Mutex<BTreeSet<NodeId>>,
     /// Peers that are a `--disk` which has failed.
     failed: Mutex<BTreeSet<NodeId>>,
 }
@@ -22,12 +26,19 @@ pub(crate) enum Room {
 
 impl Conditions {
     /// Notes what a peer said.
-    pub(crate) fn heard(&self, peer: NodeId, room: Room) {
-        let mut full = self.full.lock().unwrap_or_else(PoisonError::into_inner);
-        match room {
-            Room::Enough => full.remove(&peer),
-            Room::None => full.insert(peer),
-        };
+    pub(crate) fn heard(&self, peer: NodeId, reply: &AppendReply) {
+        for (peers, is_among) in [(&self.full, reply.full), (&self.exhausted, reply.exhausted)] {
+            let mut peers = peers.lock().unwrap_or_else(PoisonError::into_inner);
+            if is_among {
+                peers.insert(peer);
+            } else {
+                peers.remove(&peer);
+            }
+        }
+    }
+
+    pub(crate) fn exhausted(&self) -> BTreeSet<NodeId> {
+        self.exhausted.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn set_failed_disks(&self, peers: BTreeSet<NodeId>) {

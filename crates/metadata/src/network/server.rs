@@ -232,6 +232,7 @@ async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::A
     let mut reply = convert::append_reply(&reply);
     reply.clock_micros = group.time().own_clock().micros();
     reply.full = !group.has_room_for_data();
+    reply.exhausted = group.is_exhausted();
     Ok(reply)
 }
 

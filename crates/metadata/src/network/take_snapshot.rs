@@ -103,6 +103,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     let result = spawn_blocking(work).await.map_err(|error| Status::internal(error.to_string()))?;
     result.map_err(|error| match error {
         SnapshotError::Rows(error) => Status::internal(error.to_string()),
+        full @ SnapshotError::NoRoom => Status::resource_exhausted(full.to_string()),
         damaged => Status::data_loss(damaged.to_string()),
     })
 }

@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use esker_env::Clock as _;
 use esker_index::command::CommandBody;
+use esker_kv::Reserve;
 use esker_rpc::metadata::MetadataError;
 use esker_types::{FormatLevel, NodeId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::membership::silence;
 use crate::node::{Group, NotDone, Settings, Trace};
 
-/// The part of the disk's reserve that no command may use.
-const FLOOR_OF_RESERVE: u64 = 8;
+/// What a log that can get no further segment keeps for deletions, in bytes.
+const LOG_RESERVE_BYTES: u64 = 32 << 20;
 /// What the log keeps for votes, memberships and purges once the disk has nothing left to give, in bytes.
 const LOG_FLOOR_BYTES: u64 = 1 << 20;
 
@@ -83,17 +85,44 @@ impl Group {
     pub(crate) fn has_room_for_entries(&self, bytes: u64) -> bool {
         let wal = &self.parts.wal;
         let log_has_room = !wal.is_low() || wal.free_bytes() >= LOG_FLOOR_BYTES.saturating_add(bytes);
-        log_has_room && self.disk_free_bytes() >= self.reserve_bytes() / FLOOR_OF_RESERVE
+        log_has_room && self.disk_free_bytes() >= self.reserve().command_floor()
     }
 
-    /// Whether there is space for commands that add data, and for all rows once more.
+    /// Whether there is space for commands that add data.
     pub(crate) fn has_room_for_data(&self) -> bool {
-        !self.parts.wal.is_low() && self.disk_free_bytes() >= self.reserve_bytes()
+        !self.is_log_full() && self.disk_free_bytes() >= self.reserve().0
+    }
+
+    /// Whether the log takes no more data until it is purged.
+    pub(super) fn is_log_full(&self) -> bool {
+        self.parts.wal.is_low() && self.parts.wal.free_bytes() < LOG_RESERVE_BYTES
+    }
+
+    /// Whether more data from a leader would use up the room for deletions.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.is_log_full() || self.disk_free_bytes() < self.reserve().follower_floor()
+    }
+
+    /// Whether this leader has no majority without followers that are exhausted. A follower can't pick among entries: once data
+    /// has filled its disk, it refuses the deletions behind that data, too.
+    pub(super) fn depends_on_exhausted(&self) -> bool {
+        let exhausted = self.parts.conditions.exhausted();
+        !exhausted.is_empty()
+            && self.observe().look(|metrics| {
+                let voters = || metrics.membership_config.voter_ids().map(NodeId);
+                let answers = |node: &NodeId| {
+                    *node == self.node()
+                        || silence(*node, metrics).is_some_and(|silence| silence <= self.silence_max())
+                };
+                let (short, roomy): (Vec<_>, Vec<_>) =
+                    voters().filter(answers).partition(|node| exhausted.contains(node));
+                !short.is_empty() && roomy.len() <= voters().count() / 2
+            })
     }
 
     /// Whether there is space to keep the log for replicas that catch up. That ends well before writes are refused.
     pub(super) fn has_room_for_pinned_log(&self) -> bool {
-        !self.parts.wal.is_low() && self.disk_free_bytes() / 2 >= self.reserve_bytes()
+        !self.parts.wal.is_low() && self.disk_free_bytes() / 2 >= self.reserve().0
     }
 
     /// If this replica leads, a voter that has the room and the clock to lead.
@@ -115,7 +144,7 @@ impl Group {
         self.parts.wal.disk_free_bytes()
     }
 
-    fn reserve_bytes(&self) -> u64 {
-        self.parts.settings.disk_reserve_bytes
+    fn reserve(&self) -> Reserve {
+        Reserve(self.parts.settings.disk_reserve_bytes)
     }
 }

@@ -34,6 +34,9 @@ impl Group {
             let full = NotDone::Failed(MetadataError::Full);
             return Err(if self.others_have_room() { NotDone::NotLeader(Trace::None) } else { full });
         }
+        if command.body.adds_data() && self.depends_on_exhausted() {
+            return Err(NotDone::Failed(MetadataError::Full));
+        }
         // What is left of the engine's room is for deletions and the cluster's own commands.
         if command.body.adds_data()
             && self.rows().engine().damage().is_some_and(|damage| damage.stops_compaction)
@@ -78,7 +81,9 @@ impl Group {
 
     /// The command as it is logged while the disk is below its reserve, so that deleting frees space (undo 3).
     fn without_traces(&self, command: &Command) -> Option<Bytes> {
-        if self.has_room_for_data() || self.rows().level() < FormatLevel::Four {
+        if (self.has_room_for_data() && !self.depends_on_exhausted())
+            || self.rows().level() < FormatLevel::Four
+        {
             return None;
         }
         let body = command.body.clone().with(Guard::WithoutTraces);

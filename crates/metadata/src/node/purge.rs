@@ -46,11 +46,15 @@ pub(super) fn start(group: &Arc<Group>, retention: Arc<Retention>) {
     });
 }
 
-/// A follower doesn't know what the others lack, and may lead next. So it keeps enough for one that is restarting.
+/// A follower doesn't know what the others lack, and may lead next. So it keeps enough for one that is restarting, if
+/// its disk has the room.
 fn segment_age_max(group: &Group) -> Option<Duration> {
     const FOLLOWER_FACTOR: u32 = 24;
     let leads = group.observe().look(|metrics| metrics.replication.is_some());
-    group.settings().full_segment_age_max.map(|age| if leads { age } else { age * FOLLOWER_FACTOR })
+    group
+        .settings()
+        .full_segment_age_max
+        .map(|age| if leads || group.parts.wal.is_low() { age } else { age * FOLLOWER_FACTOR })
 }
 
 fn usage(group: &Group, synced: u64, expired: Option<u64>) -> LogUsage {
@@ -61,5 +65,5 @@ fn usage(group: &Group, synced: u64, expired: Option<u64>) -> LogUsage {
     let room = if group.has_room_for_pinned_log() { Room::Enough } else { Room::None };
     let wal = &group.parts.wal;
     let pins_others = wal.segments_held(group.id().0) > SEGMENTS_HELD_MAX && wal.groups().len() > 1;
-    LogUsage { synced, expired, pins_others, matched, room }
+    LogUsage { synced, expired, pins_others, is_full: group.is_log_full(), matched, room }
 }

@@ -102,7 +102,7 @@ pub struct Settings {
     /// How long a query may take to become linearizable.
     pub read_timeout: Duration,
     /// When the disk that holds log and rows has less than this left, in bytes, commands that add data are refused;
-    /// below an eighth of it, all commands are, since rows that can't be written end the replica.
+    /// below its [floor](esker_kv::Reserve::command_floor), all commands are, since rows that can't be written end the replica.
     pub disk_reserve_bytes: u64,
     /// How many proposals may wait for their outcome; more are refused.
     pub proposals_max: usize,

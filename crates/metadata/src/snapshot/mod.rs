@@ -44,6 +44,10 @@ pub(crate) enum SnapshotError {
     Damaged(&'static str),
     #[error("the snapshot's rows are not those that its footer describes")]
     Incomplete,
+    #[error(
+        "the disk has no room for a copy of the index; free space on it, or replace it with a larger one"
+    )]
+    NoRoom,
     #[error(transparent)]
     Rows(#[from] RowsFailure),
 }

@@ -55,6 +55,10 @@ impl SnapshotReceiver {
 
     /// Verifies a chunk and writes its rows.
     pub(crate) fn chunk(&mut self, chunk: &Bytes) -> Result<(), SnapshotError> {
+        // Each row goes to the journal and to a table.
+        if self.target.rows.engine().spare_bytes() / 2 < chunk.len() as u64 {
+            return Err(SnapshotError::NoRoom);
+        }
         let mut batch = Batch::new();
         for (key, value) in read_rows(chunk, &mut self.summary)? {
             // Row keys are never empty, so the first one is greater than the initial bound, too.

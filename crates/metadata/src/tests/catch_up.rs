@@ -191,3 +191,16 @@ async fn a_restart_purges_nothing_whose_rows_were_never_synced() {
     assert_eq!(cluster.client(LEADER).versions(bucket).await, 9);
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_that_does_not_fit_is_given_up_and_taken_once_there_is_room() {
+    let (joining, gate) = Joining::begin(short_log, 1).await;
+    let mut snapshots = joining.cluster.engine(JOINER).snapshots.subscribe();
+    *joining.cluster.engine(JOINER).spare_bytes.lock().unwrap() = 100;
+    drop(gate);
+    let again = tokio::time::timeout(PATIENCE, snapshots.wait_for(|count| *count > 1));
+    again.await.expect("the first one is given up").unwrap();
+    assert_eq!(matched_by_joiner(&joining.leader.0.status(GROUP).unwrap()), None);
+    *joining.cluster.engine(JOINER).spare_bytes.lock().unwrap() = u64::MAX;
+    joining.finish().await;
+}

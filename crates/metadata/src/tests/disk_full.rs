@@ -138,3 +138,25 @@ async fn a_leader_whose_disk_fills_up_lets_another_one_lead_and_no_write_is_refu
     until(&client, true, || put(bucket, "more")).await;
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_with_room_leaves_the_followers_that_it_needs_their_room_for_deletions() {
+    let mut cluster =
+        Cluster::form_on(Machine::simulated, |settings| settings.disk_reserve_bytes = RESERVE_BYTES).await;
+    let bucket = cluster.client(0).create_bucket("alpha").await;
+    let leader = cluster.leader().await;
+    let (client, followers) = (cluster.client(leader), [(leader + 1) % 3, (leader + 2) % 3]);
+    for at in followers {
+        cluster.disk(at).limit_free_space(RESERVE_BYTES / 4);
+    }
+    until(&client, true, || put(bucket, "more")).await;
+    client.done(delete(bucket)).await;
+
+    // One of them is enough, while it runs.
+    cluster.disk(followers[0]).limit_free_space(RESERVE_BYTES / 2);
+    until(&client, false, || put(bucket, "more")).await;
+    cluster.kill(followers[0]).await;
+    until(&client, true, || put(bucket, "more")).await;
+    client.done(delete(bucket)).await;
+    cluster.shutdown().await;
+}

@@ -14,13 +14,20 @@ pub(super) struct ForgetfulEngine {
     synced: Mutex<Arc<dyn Engine>>,
     /// How many snapshots have begun to arrive.
     pub(super) snapshots: watch::Sender<u32>,
+    pub(super) spare_bytes: Mutex<u64>,
     gate: Mutex<Option<mpsc::Receiver<()>>>,
 }
 
 impl ForgetfulEngine {
     pub(super) fn new(inner: Arc<dyn Engine>) -> ForgetfulEngine {
         let synced = Mutex::new(copy(inner.as_ref()));
-        ForgetfulEngine { inner, synced, snapshots: watch::Sender::new(0), gate: Mutex::default() }
+        ForgetfulEngine {
+            inner,
+            synced,
+            snapshots: watch::Sender::new(0),
+            spare_bytes: Mutex::new(u64::MAX),
+            gate: Mutex::default(),
+        }
     }
 
     /// Incoming snapshots wait until the result is dropped.
@@ -93,6 +100,10 @@ impl Engine for ForgetfulEngine {
 
     fn compact(&self, keyspace: &Keyspace) -> Result<(), KvError> {
         self.inner.compact(keyspace)
+    }
+
+    fn spare_bytes(&self) -> u64 {
+        *self.spare_bytes.lock().unwrap()
     }
 
     fn disk_bytes(&self) -> Result<u64, KvError> {

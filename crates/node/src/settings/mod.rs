@@ -15,7 +15,7 @@ use esker_kv::EngineKind;
 use esker_seal::KeyRing;
 use esker_storage::FreeSpace;
 use esker_types::{Timestamp, VersioningState};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -151,13 +151,40 @@ pub fn invalid(setting: &'static str, what: impl std::fmt::Display) -> SettingsE
 }
 
 impl Settings {
-    /// How much of a disk is left alone.
+    /// How much of this node's disks is left alone.
     pub fn free_space(&self) -> FreeSpace {
-        self.disk_reserve_bytes.map_or(FreeSpace::Proportional, FreeSpace::Bytes)
+        self.free_space_at(&self.data_dirs.system)
+    }
+
+    /// The same for the disk that has this path.
+    pub(crate) fn free_space_at(&self, path: &Path) -> FreeSpace {
+        match (self.disk_reserve_bytes, &self.disks) {
+            (Some(bytes), _) => FreeSpace::Bytes(bytes),
+            // It gets all blob indexes when the other index disks fail.
+            (None, Some(disks))
+                if disks.paths[disks.data_disks().len()..].iter().any(|disk| path.starts_with(disk)) =>
+            {
+                FreeSpace::Hosting(disks.data_disks().len() as u64)
+            }
+            (None, _) => FreeSpace::Proportional,
+        }
     }
 
     /// This node's share of memory that is meant for the whole process; at least an eighth.
     pub(crate) fn share_of(&self, bytes: u64) -> u64 {
         bytes / self.cluster.disk_node.as_ref().map_or(1, |node| node.disks.min(8) as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_index_disks_keep_a_reserve_for_the_blob_indexes_of_others() {
+        let disks = Disks { index_disks: 1, ..Disks::new(["/d10", "/d11", "/d1"].map(PathBuf::from).into()) };
+        let settings = Settings { disks: Some(disks), ..Settings::default() };
+        assert_eq!(settings.free_space_at(Path::new("/d1/kv")), FreeSpace::Hosting(2));
+        assert_eq!(settings.free_space_at(Path::new("/d10/kv")), FreeSpace::Proportional);
     }
 }

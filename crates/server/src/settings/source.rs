@@ -231,7 +231,7 @@ pub(crate) struct SettingsSource {
     #[serde(alias = "inline_bytes")]
     pub(super) inline_size: Option<Size>,
 
-    /// Free space below which a disk takes no new data [default: 2 %, at most 256 MiB]
+    /// Free space below which a disk takes no new data [default: 512 MiB; less on small disks, more on index disks]
     #[arg(long, alias = "disk-reserve-bytes", env = "ESKER_DISK_RESERVE", value_name = "SIZE")]
     #[serde(alias = "disk_reserve_bytes")]
     pub(super) disk_reserve: Option<Size>,

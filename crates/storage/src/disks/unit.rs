@@ -92,11 +92,7 @@ impl Unit {
     fn space(&self) -> Option<(u64, u64)> {
         let core = self.sound()?.core();
         let space = core.disk.space(&core.dir).ok()?;
-        let options = &core.options;
-        // A file grows by steps, and keeps a reserve for deletions behind them.
-        let step = options.allocate_bytes.saturating_add(2 * options.delete_reserve_bytes);
-        let reserved = options.free_space.bytes(space).saturating_add(step);
-        let room_bytes = space.available_bytes.saturating_sub(reserved);
+        let room_bytes = space.available_bytes - core.options.reserved_bytes(space);
         self.full.store(room_bytes == 0, Ordering::Relaxed);
         Some((space.available_bytes, room_bytes))
     }

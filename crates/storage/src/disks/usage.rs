@@ -57,6 +57,7 @@ pub(super) fn usage(units: &Units) -> Result<StorageUsage, StorageError> {
             if (usage.disk == DiskState::Sound || !any_sound) && counted.is_new(unit) {
                 all.capacity_bytes += usage.capacity_bytes;
                 all.free_bytes += usage.free_bytes;
+                all.reserved_bytes += usage.reserved_bytes;
             }
             if usage.disk == DiskState::Sound {
                 all.disk = DiskState::Sound;

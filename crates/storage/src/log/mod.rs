@@ -15,6 +15,7 @@ pub(crate) use open_segment::{OpenSegment, Pin, Slot};
 use crate::options::StorageOptions;
 use crate::place::StoreParts;
 use esker_env::{Disk, DiskError, Random};
+use esker_kv::Engine;
 use esker_rpc::StorageError;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -33,7 +34,7 @@ pub(crate) enum Purpose {
     /// A shard of background work: may use half of the space below the watermark (erasure 22). The other half stays for
     /// compaction, the index and the log.
     Coding,
-    /// Data that is moved so that its old segment can go: may use the space below the watermark.
+    /// Data that is moved so that its old segment can go: leaves only what the index needs for deletions.
     Move,
     /// A tombstone: may also use the reserve at the end of the open segment.
     Tombstone,
@@ -43,6 +44,8 @@ pub(crate) enum Purpose {
 #[derive(Debug)]
 pub(crate) struct Log {
     disk: Arc<dyn Disk>,
+    /// That of the index, which may be on another disk.
+    engine: Arc<dyn Engine>,
     dir: PathBuf,
     identity: Identity,
     random: Arc<dyn Random>,
@@ -82,6 +85,7 @@ impl Log {
     pub(crate) fn new(parts: &StoreParts, options: &StorageOptions, next_number: u64) -> Log {
         Log {
             disk: parts.disk.clone(),
+            engine: parts.engine.clone(),
             dir: parts.place.segments.clone(),
             identity: parts.place.identity,
             random: parts.random.clone(),

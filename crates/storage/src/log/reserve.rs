@@ -6,6 +6,7 @@ use super::{
 use crate::format::{FILE_HEADER_BYTES, FileHeader};
 use crate::telemetry;
 use esker_env::{Allocation, DiskResult, OpenMode, Permissions};
+use esker_kv::Reserve;
 use esker_rpc::StorageError;
 use std::sync::Arc;
 
@@ -103,7 +104,7 @@ impl Log {
         }
         let mut step = self.options.allocate_bytes.min(self.options.segment_bytes);
         // Anything may fill space that is allocated ahead, so a whole step would hand the reserve to uploads.
-        if purpose == Purpose::Coding && !self.has_room(Purpose::Data, step)? {
+        if purpose != Purpose::Data && self.has_room(Purpose::Data, step) != Ok(true) {
             step = 0;
         }
         let target = wanted.max(active.allocated + step).next_multiple_of(FILE_HEADER_BYTES);
@@ -130,13 +131,17 @@ impl Log {
         Ok(())
     }
 
-    fn has_room(&self, purpose: Purpose, bytes: u64) -> Result<bool, StorageError> {
-        let divisor = match purpose {
-            Purpose::Data => 1,
-            Purpose::Coding => 2,
-            Purpose::Move | Purpose::Tombstone => return Ok(true),
+    /// Whether the disk can give so many bytes for this purpose.
+    pub(crate) fn has_room(&self, purpose: Purpose, bytes: u64) -> Result<bool, StorageError> {
+        let floor: fn(Reserve) -> u64 = match purpose {
+            Purpose::Data | Purpose::Coding if self.engine.spare_bytes() == 0 => return Ok(false),
+            Purpose::Data => |reserve| reserve.0,
+            Purpose::Coding => Reserve::coding_floor,
+            Purpose::Move => Reserve::upkeep_floor,
+            Purpose::Tombstone => return Ok(true),
         };
         let space = self.disk.space(&self.dir).map_err(|error| storage_error(&error))?;
-        Ok(space.available_bytes >= bytes.saturating_add(self.options.free_space.bytes(space) / divisor))
+        Ok(space.available_bytes
+            >= bytes.saturating_add(floor(Reserve(self.options.free_space.bytes(space)))))
     }
 }

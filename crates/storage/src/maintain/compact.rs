@@ -3,12 +3,13 @@
 //! Every step leaves a valid store: a copy has the identity of its original, so recovery takes either; the index
 //! is moved once the copies are durable; the file goes once the moved index is durable.
 
+use super::plan::Pressure;
 use crate::commit::{Committer, Move, Request};
 use crate::core::Core;
 use crate::format::record::{HEADER_BYTES, checksum_bytes};
 use crate::format::{Entry, Fragment, Record, Tombstone};
 use crate::index::SegmentState;
-use crate::log::{Pin, Slot, storage_error};
+use crate::log::{Pin, Purpose, Slot, storage_error};
 use crate::put::blocking;
 use crate::recover::entries_of;
 use crate::telemetry;
@@ -34,6 +35,16 @@ pub struct CompactReport {
     pub tombstones_dropped: u64,
 }
 
+/// Whether the disk is near its reserve.
+pub(crate) async fn pressure(core: &Arc<Core>) -> Result<Pressure, StorageError> {
+    let core = core.clone();
+    blocking(move || match core.disk.space(&core.dir) {
+        Ok(space) if space.available_bytes / 2 < core.options.free_space.bytes(space) => Pressure::High,
+        _ => Pressure::Low,
+    })
+    .await
+}
+
 /// Empties a sealed segment and removes it.
 pub(crate) async fn compact(
     core: &Arc<Core>,
@@ -49,6 +60,11 @@ pub(crate) async fn compact(
     let entries = blocking(move || read_entries(&reader, segment, usage.salt)).await??;
     let mut report = CompactReport::default();
     if usage.live_bytes > 0 {
+        // A copy that stops halfway takes space from the reserve, and frees none.
+        let asked = core.clone();
+        if !blocking(move || asked.log.has_room(Purpose::Move, usage.live_bytes)).await?? {
+            return Err(StorageError::Full);
+        }
         report.copied_bytes = copy_live(core, committer, segment, &entries, throttle).await?;
     }
     let tombstones = entries.into_iter().filter_map(|entry| match entry.record {

@@ -8,11 +8,12 @@ mod run;
 mod scrub;
 
 pub use compact::CompactReport;
-pub use plan::{SegmentFacts, plan};
+pub use plan::SegmentFacts;
 pub use scrub::{Round, ScrubReport};
 
-pub(crate) use compact::compact;
+pub(crate) use compact::{compact, pressure};
 pub(crate) use facts::{Allocations, facts};
+pub(crate) use plan::plan;
 pub(crate) use progress::Progress;
 pub(crate) use run::{publish, run};
 pub(crate) use scrub::scrub;

@@ -13,6 +13,16 @@ pub struct SegmentFacts {
     pub tombstone_bytes: u64,
 }
 
+/// How badly the disk needs space.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pressure {
+    Low,
+    /// Space is worth up to seven times as much copying.
+    High,
+}
+
+/// More than a segment's header and its longest footer, which count as dead, and which a copy has again.
+const OVERHEAD_BYTES: u64 = 3200 << 10;
 /// Fewer small segments than this aren't worth merging.
 const SMALL_MIN: usize = 4;
 /// A segment whose live bytes are below this part of a full one is small: restarts leave such segments.
@@ -36,7 +46,7 @@ impl SegmentFacts {
 }
 
 /// The segments to compact, the most rewarding first.
-pub fn plan(segments: &[SegmentFacts], segment_bytes: u64) -> Vec<u64> {
+pub(crate) fn plan(segments: &[SegmentFacts], segment_bytes: u64, pressure: Pressure) -> Vec<u64> {
     let oldest = segments.iter().map(|segment| segment.number).min();
     let small = |segment: &&SegmentFacts| segment.live_bytes < segment_bytes / SMALL_PART;
     let merge = segments.iter().filter(small).count() >= SMALL_MIN;
@@ -44,6 +54,8 @@ pub fn plan(segments: &[SegmentFacts], segment_bytes: u64) -> Vec<u64> {
         .iter()
         .filter(|segment| {
             segment.is_mostly_dead()
+                || pressure == Pressure::High
+                    && segment.dead_bytes() >= OVERHEAD_BYTES.max(segment.allocated_bytes / 8)
                 || Some(segment.number) == oldest && segment.is_mostly_tombstones()
                 || merge && small(segment)
         })
@@ -64,24 +76,32 @@ mod tests {
     fn segments_that_are_mostly_dead_are_compacted_cheapest_first() {
         let segments =
             [facts(0, 100, 90, 0), facts(1, 100, 50, 0), facts(2, 100, 51, 0), facts(3, 100, 0, 0)];
-        assert_eq!(plan(&segments, 100), [3, 1]);
+        assert_eq!(plan(&segments, 100, Pressure::Low), [3, 1]);
+    }
+
+    #[test]
+    fn a_nearly_full_disk_settles_for_an_eighth_but_not_for_a_footer() {
+        let segments = [(0, 80, 71), (1, 80, 70), (2, 16, 13)]
+            .map(|(number, all, live)| facts(number, all << 20, live << 20, 0));
+        assert!(plan(&segments, 80 << 20, Pressure::Low).is_empty());
+        assert_eq!(plan(&segments, 80 << 20, Pressure::High), [1]);
     }
 
     #[test]
     fn space_that_was_punched_out_does_not_count_as_dead() {
-        assert_eq!(plan(&[facts(0, 100, 90, 0), facts(1, 40, 35, 0)], 100), Vec::<u64>::new());
+        assert_eq!(plan(&[facts(0, 100, 90, 0), facts(1, 40, 35, 0)], 100, Pressure::Low), Vec::<u64>::new());
     }
 
     #[test]
     fn only_the_oldest_segment_is_compacted_for_its_tombstones() {
         let segments = [facts(4, 100, 20, 80), facts(5, 100, 20, 80)];
-        assert_eq!(plan(&segments, 100), [4]);
+        assert_eq!(plan(&segments, 100, Pressure::Low), [4]);
     }
 
     #[test]
     fn small_segments_are_merged_once_there_are_several() {
         let small: Vec<SegmentFacts> = (0..4).map(|number| facts(number, 10, 9, 0)).collect();
-        assert_eq!(plan(&small[..3], 100), Vec::<u64>::new());
-        assert_eq!(plan(&small, 100), [0, 1, 2, 3]);
+        assert_eq!(plan(&small[..3], 100, Pressure::Low), Vec::<u64>::new());
+        assert_eq!(plan(&small, 100, Pressure::Low), [0, 1, 2, 3]);
     }
 }

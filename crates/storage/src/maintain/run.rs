@@ -94,7 +94,7 @@ async fn compact_planned(
 ) -> Result<(), esker_rpc::StorageError> {
     let facts = store.segment_facts().await?;
     publish(store.core(), &facts);
-    for segment in plan(&facts, store.core().options.segment_bytes) {
+    for segment in plan(&facts, store.core().options.segment_bytes, super::pressure(store.core()).await?) {
         if !stuck.contains(&segment) && !store.compact_segment(segment, throttle).await?.removed {
             tracing::warn!(segment, "a segment can't be emptied: a blob in it is damaged");
             stuck.insert(segment);

@@ -77,6 +77,33 @@ fn only_background_shards_use_the_reserve_and_they_leave_half_of_it() {
 }
 
 #[test]
+fn tombstones_and_compaction_leave_the_index_its_part_of_the_reserve() {
+    let (mut world, disk) = World::simulated();
+    world.options.free_space = FreeSpace::Bytes(1 << 20);
+    let floor = esker_kv::Reserve(1 << 20).upkeep_floor();
+    let free = || esker_env::Disk::space(&disk, &world.dir).unwrap().available_bytes;
+    runtime().block_on(async {
+        let (store, _) = world.open();
+        // Too small to be punched out.
+        for number in 0..27 {
+            put(&store, number, 10_000).await.unwrap();
+        }
+        drop(store);
+        let (store, _) = world.open();
+        disk.limit_free_space(floor + (64 << 10));
+        store.delete(&(9..27).map(blob).collect::<Vec<_>>()).await.unwrap();
+        let left = free();
+        assert!(left > floor + (48 << 10), "tombstones took a whole step: {left}");
+        assert_eq!(store.compact(&RateLimit::unlimited()).await, Err(StorageError::Full));
+        assert_eq!(free(), left, "a copy was begun that could not end");
+
+        disk.limit_free_space(floor + (112 << 10));
+        assert_eq!(store.compact(&RateLimit::unlimited()).await, Ok(1));
+        assert_eq!(list(&store).await.unwrap().len(), 9);
+    });
+}
+
+#[test]
 fn the_longest_shard_survives_a_rebuild_of_the_index() {
     let (world, _) = World::simulated();
     runtime().block_on(async {

@@ -137,6 +137,22 @@ fn a_full_disk_shows_before_an_append_meets_it_and_purging_frees_it() {
 }
 
 #[test]
+fn the_log_recycles_its_segments_rather_than_grow_into_the_reserve() {
+    let disk = SimDisk::new();
+    disk.limit_free_space(1 << 20);
+    let (wal, _) = open_with(&disk, &WalOptions { disk_reserve_bytes: 1 << 20, ..options() }).unwrap();
+    let mut next = 1;
+    for _ in 0..3 {
+        assert!(!wal.is_low());
+        next = fill(&wal, &disk, next, 2);
+        wal.append_synced_blocking(Vec::new()).unwrap();
+        assert!(wal.is_low() && spares(&disk).is_empty());
+        wal.append_synced_blocking(vec![purge(0, next - 1)]).unwrap();
+        wal.append_synced_blocking(Vec::new()).unwrap();
+    }
+}
+
+#[test]
 fn a_log_with_room_is_not_low_between_a_new_segment_and_its_spare() {
     let disk = SimDisk::new();
     let (wal, _) = open(&disk).unwrap();

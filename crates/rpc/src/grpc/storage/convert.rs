@@ -101,13 +101,14 @@ pub(super) fn read_page(page: &proto::Page) -> Option<BlobPage> {
 
 pub(super) fn usage(usage: StorageUsage) -> proto::Usage {
     let StorageUsage { capacity_bytes, free_bytes, blobs, live_bytes, dead_bytes, .. } = usage;
-    let StorageUsage { scrubbed, disk, wholeness, disks, .. } = usage;
+    let StorageUsage { reserved_bytes, scrubbed, disk, wholeness, disks, .. } = usage;
     proto::Usage {
         capacity_bytes,
         free_bytes,
         blobs,
         live_bytes,
         dead_bytes,
+        reserved_bytes,
         scrubbed: Some(self::scrubbed(scrubbed)),
         retired: disk == DiskState::Retired,
         lacking: wholeness == Wholeness::Lacking,
@@ -151,6 +152,7 @@ pub(super) fn read_usage(usage: proto::Usage) -> StorageUsage {
         blobs,
         live_bytes,
         dead_bytes,
+        reserved_bytes: usage.reserved_bytes,
         scrubbed: usage.scrubbed.map(read_scrubbed).unwrap_or_default(),
         disk: if usage.retired { DiskState::Retired } else { DiskState::Sound },
         wholeness: wholeness(usage.lacking),
@@ -251,6 +253,7 @@ mod tests {
             blobs: 7,
             live_bytes: 6,
             dead_bytes: 5,
+            reserved_bytes: 4,
             scrubbed: Scrubbed { blobs: 1, bytes: 2, damaged: 3, rounds: 4, reached_millis: Some(5) },
             disk: DiskState::Retired,
             wholeness: Wholeness::Lacking,
