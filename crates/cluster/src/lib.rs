@@ -19,6 +19,7 @@ pub mod planning;
 mod read;
 mod recover;
 mod replay_body;
+pub mod room;
 #[cfg(test)]
 mod small_clusters;
 mod stall;

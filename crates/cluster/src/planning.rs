@@ -12,7 +12,10 @@ pub use pending_moves::pending_moves;
 use crate::background::NodeLiveness;
 use crate::topology::PlacementState;
 use crate::view::ClusterView;
-use esker_durability::{self as durability, Domain, Eligibility, PlanNode, batch, plan};
+use esker_durability::room::Mark;
+use esker_durability::{
+    self as durability, Change, Domain, Eligibility, PlanNode, Reason, admit, batch, plan,
+};
 use esker_index::command::PlannedMove;
 use esker_rpc::DiskState;
 use esker_types::{Code, ErasureMode, NodeId, NodeRole, NodeState, majority};
@@ -76,13 +79,11 @@ pub fn active_storage_nodes(view: &ClusterView, liveness: &LivenessOf<'_>) -> us
 
 /// The moves to begin now, so that no node is in the targets of more than `moves_max` at the same time.
 ///
-/// A move to a node that is gone or draining might never end, so it is replaced at once, whatever the limit.
+/// A move to a node that is gone, draining or out of room might never end, so it is replaced at once, whatever the limit. If
+/// there is no other place, it no longer counts against the limit.
 pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) -> Vec<PlannedMove> {
-    let answers = |node: &NodeId| silent_for(liveness, *node).is_none_or(|silent| silent < SILENT_TARGET);
-    let replicas = view.settings().replicas;
-    let current: Vec<Vec<NodeId>> =
-        view.placements().iter().map(|state| reachable_set(view, state)).collect();
-    let mut changes = plan(&plan_nodes(view, liveness, &|_| false), &current, replicas);
+    let Wanted { nodes, current, changes } = wanted(view, liveness);
+    let mut changes = admit(&nodes, &current, changes);
     for change in &mut changes {
         // Without a substitute the planner keeps a node that is gone, but no new target may name one.
         change.target.retain(|node| keeps_data(view, *node));
@@ -90,32 +91,65 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
     let mut planned = Vec::new();
     let mut in_flight = BTreeMap::new();
     for (state, set) in view.placements().iter().zip(&current).filter(|(state, _)| state.moves()) {
-        in_flight.insert(state.group, state.target.clone());
         let change = changes.iter().find(|change| change.group == state.group);
         let target = change.map_or(set, |change| &change.target);
-        if !can_finish(view, state, liveness) && !target.is_empty() && *target != state.target {
-            let target = target.clone();
-            planned.push(PlannedMove { group: state.group, epoch: state.epoch, target });
+        if can_finish(view, state, liveness) {
+            in_flight.insert(state.group, state.target.clone());
+        } else if !target.is_empty() && *target != state.target {
+            in_flight.insert(state.group, target.clone());
+            planned.push(PlannedMove { group: state.group, epoch: state.epoch, target: target.clone() });
         }
     }
     changes.retain(|change| {
-        let old = &current[usize::from(change.group.0)];
-        let new: Vec<&NodeId> = change.target.iter().filter(|node| !old.contains(node)).collect();
+        let state = &view.placements()[usize::from(change.group.0)];
+        let old = &state.replicas;
         // A set does not shrink because a node is gone and there is none to take its place.
-        let only_loses = new.is_empty()
-            && change.target.len() < old.len().min(usize::from(replicas.get()))
+        let only_loses = change.target.iter().all(|node| old.contains(node))
+            && change.target.len() < old.len().min(usize::from(view.settings().replicas.get()))
             && !old.iter().all(|node| keeps_data(view, *node));
-        !in_flight.contains_key(&change.group)
-            && !change.target.is_empty()
-            && !only_loses
-            && view.placement(change.group).is_some_and(|state| can_fence(view, state, liveness))
-            && new.into_iter().all(answers)
+        !state.moves() && !change.target.is_empty() && !only_loses
     });
     for change in batch(&changes, &in_flight, moves_max) {
         let state = view.placement(change.group).expect("the plan is for the view's groups");
         planned.push(PlannedMove { group: change.group, epoch: state.epoch, target: change.target });
     }
     planned
+}
+
+/// How many placement groups need another node, and find none with room. Zero while other moves may still make room.
+pub fn groups_without_room(view: &ClusterView, liveness: &LivenessOf<'_>) -> usize {
+    if view.placements().iter().any(|state| state.moves() && can_finish(view, state, liveness)) {
+        return 0;
+    }
+    let Wanted { nodes, current, changes } = wanted(view, liveness);
+    let urgent = changes.iter().filter(|change| change.reason <= Reason::Leaves).count();
+    if admit(&nodes, &current, changes).is_empty() { urgent } else { 0 }
+}
+
+/// The changes that only a lack of room could keep from beginning, and what they were planned from.
+struct Wanted {
+    nodes: Vec<PlanNode>,
+    current: Vec<Vec<NodeId>>,
+    changes: Vec<Change>,
+}
+
+fn wanted(view: &ClusterView, liveness: &LivenessOf<'_>) -> Wanted {
+    let answers = |node: &NodeId| silent_for(liveness, *node).is_none_or(|silent| silent < SILENT_TARGET);
+    let (mut nodes, rooms) =
+        (plan_nodes(view, liveness, &|_| false), crate::room::for_groups(view, liveness));
+    nodes.iter_mut().for_each(|node| node.room = rooms.get(&node.id).copied());
+    let current: Vec<Vec<NodeId>> =
+        view.placements().iter().map(|state| reachable_set(view, state, liveness)).collect();
+    let mut changes = plan(&nodes, &current, view.settings().replicas);
+    changes.retain(|change| {
+        let state = &view.placements()[usize::from(change.group.0)];
+        if state.moves() {
+            return !can_finish(view, state, liveness);
+        }
+        can_fence(view, state, liveness)
+            && change.target.iter().filter(|node| !state.names(**node)).all(answers)
+    });
+    Wanted { nodes, current, changes }
 }
 
 /// Whether a placement group may name the node. The index refuses a command that names another one, and with it every
@@ -130,19 +164,30 @@ fn keeps_data(view: &ClusterView, node: NodeId) -> bool {
 fn can_finish(view: &ClusterView, state: &PlacementState, liveness: &LivenessOf<'_>) -> bool {
     let stays = |node| view.node(node).is_some_and(|record| record.state == NodeState::Active);
     let can_copy = |node| (state.replicas.contains(&node) || stays(node)) && !is_retired(liveness, node);
-    state.target.iter().all(|node| keeps_data(view, *node)) && state.copiers().all(can_copy)
+    state.target.iter().all(|node| keeps_data(view, *node))
+        && state.copiers().all(can_copy)
+        && !state.copiers().any(|node| is_out_of_room(state, node, liveness))
 }
 
-/// The nodes that a group has, or will have after its move. Nodes of the target that are gone are replaced by current
-/// replicas, as far as there are any.
-fn reachable_set(view: &ClusterView, state: &PlacementState) -> Vec<NodeId> {
+/// Whether a node that has yet to copy a group has only its clients' last room left.
+fn is_out_of_room(state: &PlacementState, node: NodeId, liveness: &LivenessOf<'_>) -> bool {
+    let room = liveness(node).and_then(|it| it.room());
+    !state.copied.contains(&node) && room.is_some_and(|room| room.is_well_below(Mark::Clients))
+}
+
+/// The nodes that a group has, or will have after its move. Nodes of the target that are gone, or have no room to join, are
+/// replaced by current replicas, as far as there are any.
+fn reachable_set(view: &ClusterView, state: &PlacementState, liveness: &LivenessOf<'_>) -> Vec<NodeId> {
     let set = final_set(state);
     if !state.moves() {
         return set;
     }
     let spare = state.replicas.iter().filter(|node| keeps_data(view, **node) && !set.contains(node));
     let mut spare = spare.copied();
-    set.iter().filter_map(|node| if keeps_data(view, *node) { Some(*node) } else { spare.next() }).collect()
+    let remains = |node| {
+        keeps_data(view, node) && (state.replicas.contains(&node) || !is_out_of_room(state, node, liveness))
+    };
+    set.iter().filter_map(|node| if remains(*node) { Some(*node) } else { spare.next() }).collect()
 }
 
 /// The storage nodes that have been silent for `lost_after`. None while most are silent: then this node is probably the
@@ -224,6 +269,7 @@ fn plan_nodes(view: &ClusterView, liveness: &LivenessOf<'_>, gone: &dyn Fn(NodeI
             weight: record.info.weight.max(1),
             domain: Domain { zone: record.info.zone.clone(), host: record.info.host.clone() },
             eligibility,
+            room: None,
         });
     }
     nodes

@@ -18,11 +18,15 @@ pub mod orphan;
 pub mod placement;
 pub mod plan;
 pub mod read;
+pub mod room;
 pub mod session;
 pub mod stripe;
 
 pub use orphan::{Activity, StoredData, candidates};
 pub use placement::{Placement, PlacementError, ReplicaSet};
-pub use plan::{Change, Domain, Eligibility, PlanNode, Reason, batch, first_placement, groups_wanted, plan};
+pub use plan::{
+    Change, Domain, Eligibility, GroupRoom, PlanNode, Reason, admit, batch, first_placement, groups_wanted,
+    plan,
+};
 pub use read::{Health, read_order};
 pub use session::{PutDecision, PutEvent, PutSession};

@@ -4,7 +4,7 @@ use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::MOVES_BEGUN_TOTAL;
 use esker_cluster::background::{Liveness, NodeLiveness};
-use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
+use esker_cluster::{ClusterView, Interrupted, StorageNodes, ViewHandle, planning};
 use esker_index::command::{CommandBody, CreatePlacement, MovePlacement, SplitPlacement};
 use esker_index::query::PlacementState;
 use esker_rpc::Proposer;
@@ -22,6 +22,7 @@ const UNPLACED_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) struct Placement {
     pub(crate) proposer: Proposer,
     pub(crate) views: ViewHandle,
+    pub(crate) nodes: Arc<StorageNodes>,
     pub(crate) liveness: Arc<Liveness>,
     pub(crate) settings: Arc<JobSettings>,
     /// When the first storage node was seen in a cluster without placements.
@@ -97,6 +98,10 @@ impl Placement {
             }
             known => Some(known),
         };
+        if planning::moves(view, self.settings.moves_max, &liveness).is_empty() {
+            return Ok(());
+        }
+        self.liveness.measure(view, &self.nodes).await;
         let mut moves = planning::moves(view, self.settings.moves_max, &liveness);
         moves.truncate(CommandBody::PLACEMENTS_MAX);
         if moves.is_empty() {

@@ -128,6 +128,7 @@ fn of_cluster(components: &JobComponents, settings: &Arc<JobSettings>) -> Leader
     let placement = Placement {
         proposer: proposer.clone(),
         views: views.clone(),
+        nodes: Arc::clone(&census.nodes),
         liveness: Arc::clone(&liveness),
         settings: Arc::clone(settings),
         first_node_at: None,

@@ -10,6 +10,7 @@ use super::task_context::within;
 use crate::nodes::StorageNodes;
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
+use esker_durability::room::Room;
 use esker_rpc::{DiskState, StorageUsage, Wholeness};
 use esker_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,10 +50,9 @@ impl NodeLiveness {
         self.is_silent() || self.disk_failed
     }
 
-    /// How many bytes the node can take and still have a tenth free; none if its size is not known.
-    pub fn spare_bytes(&self) -> Option<u64> {
-        let usage = self.usage.as_ref().filter(|usage| usage.capacity_bytes > 0)?;
-        Some(usage.free_bytes.saturating_sub(usage.capacity_bytes / 10))
+    /// Its room at its last answer; none if its size is not known.
+    pub fn room(&self) -> Option<Room> {
+        crate::room::of(self.usage.as_ref()?)
     }
 
     /// Whether the node answers and has a disk that takes data.
@@ -156,6 +156,16 @@ impl Liveness {
     pub async fn ping_skipped(&self, view: &ClusterView, nodes: &StorageNodes) {
         let skipped = self.skipped().clone();
         self.ping(view, nodes, &skipped, PING_LIMIT, PING_LIMIT).await;
+    }
+
+    /// Asks the nodes that answer for their room again. Moves can fill a node between two rounds of pings.
+    pub async fn measure(&self, view: &ClusterView, nodes: &StorageNodes) {
+        let mut due = view.storage_nodes();
+        due.retain(|node| {
+            self.answered_last(*node)
+                && self.of(*node).is_some_and(|it| !it.disk_failed && it.room().is_some())
+        });
+        self.ping(view, nodes, &due, PING_LIMIT, Duration::ZERO).await;
     }
 
     fn skipped(&self) -> MutexGuard<'_, Vec<NodeId>> {

@@ -182,10 +182,12 @@ impl TaskContext {
             let Ok(lengths) = self.stat(view, *member, &names).await else { continue };
             let missing = names.iter().zip(&lengths).filter(|(_, length)| length.is_none());
             unheld.extend(self.find_unheld(missing.map(|(blob, _)| blob.data).collect()).await?);
+            let is_full = self.liveness.of(*member).is_some_and(|it| it.is_full());
             for (at, (info, length)) in blobs.iter().zip(lengths).enumerate() {
                 let outcome = match length {
                     Some(length) if length == info.length => Ok(()),
                     _ if unheld.contains(&info.blob.data) => continue,
+                    _ if is_full => Err(StorageError::Full),
                     // It may be missing because it has just been coded. The next sweep finds out.
                     _ if !self.without_coded(vec![*info]).await.is_ok_and(|left| !left.is_empty()) => {
                         failed[at] = true;
@@ -195,6 +197,7 @@ impl TaskContext {
                 };
                 match outcome {
                     Ok(()) => holders[at] += 1,
+                    Err(StorageError::Full) => failed[at] = true,
                     Err(error) => {
                         let blob = info.blob;
                         tracing::warn!(?blob, node = %member, %error, "could not copy a misplaced blob");

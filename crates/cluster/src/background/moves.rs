@@ -29,28 +29,29 @@ pub(super) async fn run(context: &TaskContext) {
         let foreign = placement_tasks::foreign_groups(&view, context.node);
         // What a node has already counts towards a finished copy. So one that lost data gets it back before it copies.
         let is_lacking = context.losses.pending().borrow().is_some();
-        let wait = if joins.is_empty() || is_lacking {
-            let wait = sweep_if_due(context, &mut schedule, &foreign).await;
-            if joins.is_empty() { wait } else { wait.min(context.settings.retry) }
-        } else {
-            join(context, &joins).await.unwrap_or_else(|error| {
+        let has_joined = !joins.is_empty()
+            && !is_lacking
+            && join(context, &joins).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "could not join placement groups; trying again");
-                context.settings.retry
-            })
-        };
+                false
+            });
+        let retry = context.settings.retry;
+        // A join that is stuck may be waiting for the room that misplaced blobs take.
+        let wait = if has_joined { retry } else { sweep_if_due(context, &mut schedule, &foreign).await };
+        let wait = if joins.is_empty() { wait } else { wait.min(retry) };
         wake_up.changed_within(wait).await;
     }
 }
 
-/// Pulls, and reports which groups are complete. Returns when to look again if nothing changes.
-async fn join(context: &TaskContext, joins: &PullPlan) -> Result<Duration, Interrupted> {
+/// Pulls, and reports which groups are complete. Returns whether all are.
+async fn join(context: &TaskContext, joins: &PullPlan) -> Result<bool, Interrupted> {
     let pulled = context.pull(joins).await;
     report_copied(context, &pulled.complete).await?;
     if !pulled.complete.is_empty() {
         tracing::info!(complete = pulled.complete.len(), left = pulled.incomplete, "joined placement groups");
         context.views.refresh().await?;
     }
-    Ok(context.settings.retry)
+    Ok(pulled.incomplete == 0)
 }
 
 async fn report_copied(context: &TaskContext, complete: &[Fence]) -> Result<(), Interrupted> {

@@ -6,6 +6,7 @@
 use super::fetch::{FetchError, Fetched};
 use super::task_context::TaskContext;
 use crate::view::ClusterView;
+use esker_durability::room::Mark;
 use esker_rpc::{BlobInfo, BlobPage, GroupFilter, ListOrder, PageDigest, STAT_MAX, StorageError, Wholeness};
 use esker_types::{BlobId, Fence, NodeId, PlacementEpoch, PlacementGroup};
 use futures::StreamExt as _;
@@ -99,7 +100,7 @@ impl TaskContext {
         let filter = self.filter(of, groups);
         let mut after = None;
         let mut wholeness = Wholeness::Whole;
-        while !filter.groups.is_empty() {
+        while filter.groups.iter().any(|group| progress[group].has_all) {
             let page = self.list_candidates(&view, source, &filter, after).await?;
             if page.wholeness == Wholeness::Lacking {
                 wholeness = Wholeness::Lacking;
@@ -178,6 +179,16 @@ impl TaskContext {
         Some((view, groups))
     }
 
+    /// Whether this node may fetch a blob. It joins no group at the cost of its clients' last room: the leader knows the size of
+    /// groups only roughly, and sends the move elsewhere once it sees the node so full.
+    async fn has_room_for(&self, view: &ClusterView, blob: BlobId) -> bool {
+        let Some(room) = self.local.usage().await.ok().as_ref().and_then(crate::room::of) else {
+            return true;
+        };
+        let is_member = view.placement_of(blob).is_some_and(|state| state.replicas.contains(&self.node));
+        if is_member { room.free_bytes > 0 } else { !room.is_well_below(Mark::Clients) }
+    }
+
     /// Fetches what this node lacks of a page. Returns the groups of which it could not get everything.
     async fn pull_page(
         &self,
@@ -190,7 +201,12 @@ impl TaskContext {
         let here = self.local.stat(&blobs).await?;
         let lacking = listed.into_iter().zip(here).filter(|(_, here)| here.is_none()).map(|(info, _)| info);
         let mut fetches = futures::stream::iter(lacking)
-            .map(|info| async move { (info, self.fetch(view, info, Some(source)).await) })
+            .map(|info| async move {
+                match self.has_room_for(view, info.blob).await {
+                    true => (info, self.fetch(view, info, Some(source)).await),
+                    false => (info, Err(FetchError::Local(StorageError::Full))),
+                }
+            })
             .buffer_unordered(FETCHES_AT_ONCE);
         let mut failed = BTreeSet::new();
         while let Some((info, outcome)) = fetches.next().await {
@@ -199,10 +215,12 @@ impl TaskContext {
                 Ok(Fetched::Stored | Fetched::Coded | Fetched::Gone) => {}
                 // Nobody waits for such a blob, or a move would never end.
                 Ok(Fetched::Unreadable) => self.note_unreadable(info.blob).await,
-                // The next blob would fail in the same way.
-                Err(FetchError::Local(error @ (StorageError::Full | StorageError::Failed(_)))) => {
-                    return Err(error);
+                // Groups of which nothing is missing can still be completed.
+                Err(FetchError::Local(StorageError::Full)) => {
+                    failed.extend(PlacementGroup::of(info.blob, of))
                 }
+                // The next blob would fail in the same way.
+                Err(FetchError::Local(error @ StorageError::Failed(_))) => return Err(error),
                 Err(error) => {
                     // One line for each group: if the source went away, every blob fails in the same way.
                     if let Some(group) = PlacementGroup::of(info.blob, of)

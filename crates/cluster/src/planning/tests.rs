@@ -217,3 +217,39 @@ fn a_disk_that_is_back_gets_data_again_unless_an_operator_drained_it() {
     };
     assert_eq!((moves(Active, &[4]), moves(Active, &[]), moves(Draining, &[])), (0, 3, 0));
 }
+
+/// Nodes of 10,000 bytes, of which so many are free. Their groups take 100 bytes each.
+fn filled<'a>(view: &'a ClusterView, free: &'a [u64]) -> impl Fn(NodeId) -> Option<NodeLiveness> + 'a {
+    move |node| {
+        let live_bytes =
+            100 * view.placements().iter().filter(|state| state.replicas.contains(&node)).count() as u64;
+        let free_bytes = *free.get(usize::try_from(node.0 - 1).unwrap())?;
+        let usage = StorageUsage {
+            capacity_bytes: 10_000,
+            free_bytes,
+            live_bytes,
+            blobs: live_bytes,
+            ..StorageUsage::default()
+        };
+        Some(NodeLiveness { usage: Some(usage), ..NodeLiveness::default() })
+    }
+}
+
+#[test]
+fn a_move_to_a_full_node_goes_elsewhere_or_back() {
+    let stuck = view(&[Active, Active, Draining, Active, Active], &[(&[1, 2, 3], &[1, 2, 4])]);
+    assert_eq!(targets_by(&stuck, &filled(&stuck, &[900; 5])), []);
+    assert_eq!(targets_by(&stuck, &filled(&stuck, &[900, 900, 900, 0, 900])), [(0, vec![1, 2, 5])]);
+    assert_eq!(targets_by(&stuck, &filled(&stuck, &[900, 900, 900, 0, 0])), [(0, vec![1, 2, 3])]);
+}
+
+#[test]
+fn a_rebuild_begins_only_as_far_as_it_has_room() {
+    let degraded = view(&[Active, Active, Lost, Active], &[(&[1, 2, 3][..], &[][..]); 10]);
+    let outcome = |free_bytes| {
+        let free = [900, 900, 0, free_bytes];
+        let liveness = filled(&degraded, &free);
+        (targets_by(&degraded, &liveness).len(), groups_without_room(&degraded, &liveness))
+    };
+    assert_eq!([2000, 400, 100].map(outcome), [(10, 0), (3, 0), (0, 10)]);
+}

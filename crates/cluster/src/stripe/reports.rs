@@ -113,6 +113,8 @@ pub struct WalkReport {
     pub overdue: [Option<NodeId>; 8],
     /// When the last walk began that counted the stripes of all groups; 0 if any was damaged.
     pub whole_at: Timestamp,
+    /// Stripes that are lost, and whose loss an operator has accepted.
+    pub accepted_losses: u64,
 }
 
 impl WalkReport {
@@ -158,6 +160,7 @@ impl WalkReport {
             abandoned_shards: figure(record, 25),
             stuck_shards: figure(record, 26),
             whole_at: Timestamp(figure(record, 35)),
+            accepted_losses: figure(record, 36),
             overdue: std::array::from_fn(|_| overdue.next().filter(|id| *id != 0).map(NodeId)),
         }
     }
@@ -193,7 +196,7 @@ impl WalkReport {
             (26, self.stuck_shards),
         ];
         figures.extend((OVERDUE_FIRST..).zip(self.overdue.into_iter().flatten().map(|node| node.0)));
-        figures.push((35, self.whole_at.0));
+        figures.extend([(35, self.whole_at.0), (36, self.accepted_losses)]);
         figures
     }
 }
@@ -216,7 +219,7 @@ mod tests {
     #[test]
     fn figures_keep_their_numbers_and_unknown_ones_are_ignored() {
         assert_eq!(NodeReport::from_record(&record(20)).figures(), record(6).figures);
-        assert_eq!(WalkReport::from_record(&record(40)).figures(), record(35).figures);
+        assert_eq!(WalkReport::from_record(&record(40)).figures(), record(36).figures);
     }
 
     #[test]

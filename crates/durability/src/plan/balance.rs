@@ -7,6 +7,7 @@
 use super::Eligibility;
 use super::chain::{self, Swap, cost, crowding};
 use super::layout::{At, Layout};
+use crate::room::Mark;
 
 /// Exchanges nodes within each set as long as that leaves fewer of them in the same zone, or on the same host.
 pub(super) fn spread(layout: &mut Layout, origin: &[Vec<At>]) {
@@ -44,7 +45,12 @@ fn best_spread(layout: &Layout, staying: &[At], group: usize, origin: &[Vec<At>]
             leaving.then_with(|| layout.compare_fullness((a.to, 1), (b.to, 1)))
         };
         let moves = |swap: &Swap| cost(*swap, origin);
-        gain(b).cmp(&gain(a)).then_with(|| moves(a).cmp(&moves(b))).then_with(fullness)
+        let lacks_room = |swap: &Swap| !layout.has_room(swap.to, Mark::Clients);
+        gain(b)
+            .cmp(&gain(a))
+            .then_with(|| lacks_room(a).cmp(&lacks_room(b)))
+            .then_with(|| moves(a).cmp(&moves(b)))
+            .then_with(fullness)
     })
 }
 
@@ -61,7 +67,8 @@ fn level_once(layout: &mut Layout, origin: &[Vec<At>]) -> bool {
         if !layout.staying().any(|to| layout.levels(donor, to)) {
             return false;
         }
-        let chain = chain::shortest(layout, donor, origin, 1, |to| layout.levels(donor, to));
+        let has_room = |at| layout.has_room(at, Mark::Spare);
+        let chain = chain::shortest(layout, donor, origin, 1, has_room, |to| layout.levels(donor, to));
         if chain.is_some_and(|chain| chain::apply(layout, &chain)) {
             return true;
         }
@@ -90,7 +97,7 @@ fn economize_once(layout: &mut Layout, origin: &[Vec<At>]) -> bool {
                 layout.sets()[group].iter().copied().filter(|at| !origin[group].contains(at)).collect();
             for from in arrived {
                 let restore = Swap { group, from, to: back };
-                let chain = chain::shortest(layout, back, origin, 0, |to| to == from);
+                let chain = chain::shortest(layout, back, origin, 0, |_| true, |to| to == from);
                 let whole = chain.map(|chain| [vec![restore], chain].concat());
                 if whole.is_some_and(|chain| chain::apply(layout, &chain)) {
                     return true;

@@ -26,12 +26,13 @@ pub(super) fn cost(swap: Swap, origin: &[Vec<At>]) -> i8 {
 }
 
 /// The fewest swaps of at most `cost_max` each that lead from a node to one of `ends`, no set the worse for them; of several
-/// such ends the one that is least full. Each step is one of the cheapest.
+/// such ends the one that is least full. Each step is one of the cheapest, and leads to a node that `takes_part`.
 pub(super) fn shortest(
     layout: &Layout,
     start: At,
     origin: &[Vec<At>],
     cost_max: i8,
+    takes_part: impl Fn(At) -> bool,
     ends: impl Fn(At) -> bool,
 ) -> Option<Vec<Swap>> {
     let mut reached: Vec<(At, Option<Swap>)> = vec![(start, None)];
@@ -43,7 +44,7 @@ pub(super) fn shortest(
         let mut places: Vec<Option<usize>> = vec![None; layout.node_count()];
         frontier.iter().for_each(|at| is_reached[*at] = true);
         for from in std::mem::take(&mut frontier) {
-            for swap in swaps_from(layout, from).filter(|swap| !is_reached[swap.to]) {
+            for swap in swaps_from(layout, from).filter(|swap| !is_reached[swap.to] && takes_part(swap.to)) {
                 let place = places[swap.to];
                 let most = place.map_or(cost_max, |place| cost(found[place], origin) - 1);
                 if cost(swap, origin) > most || !keeps_spread(layout, swap) {

@@ -2,6 +2,7 @@
 
 use super::Eligibility;
 use super::layout::{At, Layout};
+use crate::room::Mark;
 use esker_types::placement::mix;
 use std::cmp::Reverse;
 
@@ -60,7 +61,7 @@ fn kept(layout: &Layout, old: &[At], replicas: usize) -> Vec<At> {
     kept
 }
 
-/// The node that should join: it shares zone and host with few, and is then least full. Nodes that are equal in this
+/// The node that should join: it shares zone and host with few, has room, and is then least full. Nodes that are equal in this
 /// take turns as the groups do.
 fn best_addition(layout: &Layout, group: usize, chosen: &[At]) -> Option<At> {
     let free = layout.staying().filter(|at| !chosen.contains(at));
@@ -68,6 +69,7 @@ fn best_addition(layout: &Layout, group: usize, chosen: &[At]) -> Option<At> {
         let crowding = |at: At| layout.crowding(at, chosen.iter().copied());
         let turn = |at: At| Reverse(mix(layout.id(at).0 ^ group as u64));
         let fullness = || layout.compare_fullness((*a, 1), (*b, 1));
-        crowding(*a).cmp(&crowding(*b)).then_with(fullness).then_with(|| turn(*a).cmp(&turn(*b)))
+        let rank = |at: At| (crowding(at), Mark::BOTH.map(|mark| !layout.has_room(at, mark)));
+        rank(*a).cmp(&rank(*b)).then_with(fullness).then_with(|| turn(*a).cmp(&turn(*b)))
     })
 }

@@ -1,6 +1,7 @@
 //! A placement while it is being planned: which node is where, and what that means for spread and fullness.
 
-use super::{Domain, Eligibility, PlanNode, Reason};
+use super::{Domain, Eligibility, GroupRoom, PlanNode, Reason};
+use crate::room::Mark;
 use esker_types::NodeId;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -19,6 +20,11 @@ pub(super) struct Layout {
     sets: Vec<Vec<At>>,
     /// In how many sets each node is.
     held: Vec<u64>,
+    /// In how many it was before planning began.
+    held_before: Vec<u64>,
+    /// In how many it has room to be, by [`Mark`].
+    limits: Vec<[u64; 2]>,
+    places: BTreeMap<NodeId, At>,
 }
 
 impl Layout {
@@ -35,13 +41,45 @@ impl Layout {
             weight: 1,
             domain: Domain::default(),
             eligibility: Eligibility::Gone,
+            room: None,
         }));
         let places: BTreeMap<NodeId, At> = nodes.iter().enumerate().map(|(at, node)| (node.id, at)).collect();
         let domains = numbered(&nodes);
-        let mut layout = Layout { domains, sets: Vec::new(), held: vec![0; nodes.len()], nodes };
-        layout.sets = sets.iter().map(|set| set.iter().map(|id| places[id]).collect()).collect();
-        layout.sets.iter().flatten().for_each(|at| layout.held[*at] += 1);
-        layout
+        let sets: Vec<Vec<At>> = sets.iter().map(|set| set.iter().map(|id| places[id]).collect()).collect();
+        let mut held = vec![0; nodes.len()];
+        sets.iter().flatten().for_each(|at| held[*at] += 1);
+        let limits = |node: &PlanNode| {
+            [Mark::Clients, Mark::Spare].map(|mark| node.room.map_or(u64::MAX, |room| room.limit(mark)))
+        };
+        Layout {
+            limits: nodes.iter().map(limits).collect(),
+            held_before: held.clone(),
+            nodes,
+            domains,
+            sets,
+            held,
+            places,
+        }
+    }
+
+    /// The place of one of its nodes.
+    pub(super) fn at(&self, id: NodeId) -> At {
+        self.places[&id]
+    }
+
+    pub(super) fn room(&self, at: At) -> Option<GroupRoom> {
+        self.nodes[at].room
+    }
+
+    /// Whether a node can be in one more set, and stay at a mark.
+    pub(super) fn has_room(&self, at: At, mark: Mark) -> bool {
+        self.held[at] < self.limits[at][mark as usize]
+    }
+
+    /// Whether a node is in too many sets for a mark. One that is only a little below it may keep as many as it had.
+    pub(super) fn overflows(&self, at: At, mark: Mark) -> bool {
+        let must_yield = self.room(at).is_some_and(|it| it.room.is_well_below(mark));
+        self.held[at] > self.limits[at][mark as usize] && (must_yield || self.held[at] > self.held_before[at])
     }
 
     /// The sets, of the nodes' places.
@@ -118,9 +156,9 @@ impl Layout {
         (held(a) * weight(b.0)).cmp(&(held(b) * weight(a.0)))
     }
 
-    /// Whether a replica's move from one node to another makes the fuller of the two less full than it was.
+    /// Whether a replica's move from one node to another makes the fuller of the two less full than it was, and has room.
     pub(super) fn levels(&self, from: At, to: At) -> bool {
-        self.compare_fullness((to, 1), (from, 0)) == Ordering::Less
+        self.has_room(to, Mark::Spare) && self.compare_fullness((to, 1), (from, 0)) == Ordering::Less
     }
 
     /// Why a group's nodes change.

@@ -2,20 +2,23 @@
 //!
 //! One node plans the placement and commits it, and all others read it. So there need be no formula that every node can
 //! evaluate, and the plan balances exactly instead of by chance. Its goals, the most important first: each set has as many
-//! nodes as it should; they are in different zones and on different hosts as far as possible; no node is fuller, for its
-//! weight, than necessary; and no more data moves than that takes.
+//! nodes as it should; they are in different zones and on different hosts as far as possible; every node keeps some room; no node
+//! is fuller, for its weight, than necessary; and no more data moves than that takes.
 
 mod balance;
 mod batch;
 mod chain;
 mod fill;
 mod layout;
+mod room;
 
+use crate::room::Mark;
 use esker_types::{NodeId, PlacementGroup};
 use layout::Layout;
 use std::num::{NonZeroU8, NonZeroU16};
 
 pub use batch::batch;
+pub use room::{GroupRoom, admit};
 
 /// What fails together.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -48,6 +51,8 @@ pub struct PlanNode {
     pub domain: Domain,
     /// What may be done with it.
     pub eligibility: Eligibility,
+    /// Its room. None if that is not known, which counts as enough.
+    pub room: Option<GroupRoom>,
 }
 
 /// Why a group's nodes should change, the most urgent first.
@@ -121,6 +126,9 @@ fn settle(layout: &mut Layout, replicas: usize) {
         let origin = layout.sets().to_vec();
         fill::fill(layout, replicas);
         balance::spread(layout, &origin);
+        for mark in Mark::BOTH {
+            room::relieve(layout, &origin, mark);
+        }
         balance::level(layout, &origin);
         balance::economize(layout, &origin);
         if layout.sets() == origin {

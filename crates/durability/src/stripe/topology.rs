@@ -65,6 +65,14 @@ pub struct Limits {
     pub host: usize,
 }
 
+impl Limits {
+    /// In a cluster with active nodes in so many zones and on so many hosts.
+    pub(crate) fn of(code: Code, zones: usize, hosts: usize) -> Limits {
+        let limit = |domains| if domains >= LIMITED_FROM { code.parity() } else { code.width() };
+        Limits { zone: limit(zones), host: limit(hosts) }
+    }
+}
+
 /// How many further losses a stripe survives, whichever they are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tolerance {
@@ -134,8 +142,7 @@ impl Topology {
 
     /// The limits for new stripes of a code (erasure 1).
     pub fn limits(&self, code: Code) -> Limits {
-        let limit = |domains| if domains >= LIMITED_FROM { code.parity() } else { code.width() };
-        Limits { zone: limit(self.zones), host: limit(self.hosts) }
+        Limits::of(code, self.zones, self.hosts)
     }
 
     /// The healthy and the failed nodes, sorted.

@@ -6,6 +6,7 @@ mod placement;
 mod plan;
 mod protocol;
 mod read;
+mod room;
 mod session;
 mod stripe_placement;
 mod stripes;

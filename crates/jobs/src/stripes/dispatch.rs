@@ -2,14 +2,16 @@
 
 use esker_cluster::ClusterView;
 use esker_cluster::stripe::Census;
+use esker_index::records::ShardRef;
 use esker_rpc::{StorageError, StripeOutcome, StripeTask};
-use esker_types::NodeId;
+use esker_types::{BlobId, NodeId};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Between two checks whether a busy worker's node still answers.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+const DELETE_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Carries out at most [`StripeTask::PER_CALL_MAX`] tasks for each worker, and returns their outcomes in order.
 pub(super) async fn run(
@@ -34,6 +36,22 @@ pub(super) async fn run(
         }
     }
     outcomes
+}
+
+/// Deletes shards that committed changes have replaced. No stripe can name them again, and a reader that misses one reads the row
+/// anew (erasure 13, 18). Their garbage entries cover any node that fails here.
+pub(super) async fn free(census: &Census, view: &ClusterView, shards: Vec<ShardRef>) {
+    let mut by_node = BTreeMap::<NodeId, Vec<BlobId>>::new();
+    for shard in shards {
+        by_node.entry(shard.node).or_default().push(shard.blob());
+    }
+    let delete = |(node, blobs): (NodeId, Vec<BlobId>)| async move {
+        let Ok(storage) = census.nodes.get(view, node) else { return };
+        for blobs in blobs.chunks(esker_rpc::STAT_MAX) {
+            let _ = tokio::time::timeout(DELETE_DEADLINE, storage.delete(blobs)).await;
+        }
+    };
+    join_all(by_node.into_iter().map(delete)).await;
 }
 
 /// A call's own deadline is minutes, during which a node that has died would hold up all repairs.

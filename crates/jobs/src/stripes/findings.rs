@@ -11,6 +11,7 @@ pub(super) struct Findings {
     pub(super) without_spare: u64,
     pub(super) unavailable: u64,
     pub(super) unreadable: u64,
+    pub(super) accepted_losses: u64,
     pub(super) misplaced: u64,
     /// Without balancing, whose backlog is a property of the nodes.
     pub(super) to_move_bytes: u64,
@@ -47,6 +48,7 @@ impl Findings {
             without_spare: with(self.without_spare, other.without_spare),
             unavailable: with(self.unavailable, other.unavailable),
             unreadable: with(self.unreadable, other.unreadable),
+            accepted_losses: with(self.accepted_losses, other.accepted_losses),
             misplaced: with(self.misplaced, other.misplaced),
             to_move_bytes: with(self.to_move_bytes, other.to_move_bytes),
             to_recode_bytes: with(self.to_recode_bytes, other.to_recode_bytes),
@@ -67,6 +69,7 @@ impl Findings {
             without_spare: self.without_spare,
             unavailable: self.unavailable,
             unreadable: self.unreadable,
+            accepted_losses: self.accepted_losses,
             misplaced: self.misplaced,
             to_move_bytes: self.to_move_bytes + to_balance_bytes,
             to_recode_bytes: self.to_recode_bytes,

@@ -31,6 +31,7 @@ pub(super) fn is_due(report: &WalkReport, situation: &Situation, now: Timestamp)
         || has_passed(later(report.started_at, situation.timing.interval))
         || report.to_recode_bytes > 0 && has_passed(later(report.nodes_changed_at, situation.timing.recode_after))
         || report.damaged > 0 && has_passed(later(report.nodes_changed_at, situation.timing.replacement_wait))
+        || report.retry_at == NEVER && situation.wants_relief()
         // An upload that had not heard of a drain may have committed a shard since.
         || situation.stranded_shards() > report.stranded_shards
 }

@@ -5,6 +5,7 @@ use crate::settings::WalkTiming;
 use esker_cluster::background::NodeLiveness;
 use esker_cluster::stripe::health_digest;
 use esker_cluster::{ClusterView, planning};
+use esker_durability::room::{Mark, Room};
 use esker_index::query::ErasureStatus;
 use esker_types::{GroupId, NodeId, NodeRole, NodeState};
 use std::collections::BTreeMap;
@@ -36,10 +37,18 @@ impl Situation {
         self.answers(node) && self.view.present(node).is_some() && self.liveness[&node].takes_data()
     }
 
-    /// Whether the node has room for work that can wait. Replaced shards are freed only after the grace period, so such work
-    /// could otherwise fill the nodes, and stop uploads.
-    pub(super) fn has_spare_room(&self, node: NodeId) -> bool {
-        self.has_room(node) && self.liveness[&node].spare_bytes() != Some(0)
+    /// The room of a node that answers and tells it.
+    pub(super) fn room(&self, node: NodeId) -> Option<Room> {
+        self.liveness.get(&node).filter(|_| self.answers(node))?.room()
+    }
+
+    /// Whether a node with shards is running out of room, while another has some to offer.
+    pub(super) fn wants_relief(&self) -> bool {
+        let holders = self.status.nodes.iter().filter_map(|(node, _)| self.room(*node));
+        holders.filter(|room| room.is_well_below(Mark::Spare)).any(|from| {
+            let staying = self.liveness.keys().filter(|node| !self.is_leaving(**node));
+            staying.filter_map(|node| self.room(*node)).any(|to| from.yields_to(to, 0))
+        })
     }
 
     /// Whether the node may take a shard into its reserve, even if it is full (erasure 22).

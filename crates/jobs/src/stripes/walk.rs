@@ -55,6 +55,8 @@ struct Pass {
     is_paused: bool,
     /// Whether it met a stripe that needs another look: one that could not be changed or fully checked.
     is_blocked: bool,
+    /// Whether nodes were still running out of room at its end. Nothing announces that uploads have made that worse.
+    wants_relief: bool,
     failures: u64,
     last_failure: String,
 }
@@ -104,7 +106,7 @@ impl<'a> Walk<'a> {
         self.report.finished_at = self.now();
         self.report.retry_at = NEVER;
         // Nothing announces that a loss was accepted or its data deleted.
-        if has_work_left || last.findings.unreadable > 0 {
+        if has_work_left || last.wants_relief || last.findings.unreadable > 0 {
             self.schedule_retry();
         }
         if self.has_repaired && self.report.repeat_at == NEVER {
@@ -161,6 +163,7 @@ impl<'a> Walk<'a> {
                 self.report = self.findings.report(&self.report, to_balance_bytes);
             }
             if is_last {
+                pass.wants_relief = situation.wants_relief();
                 if self.report.is_surveyed() {
                     self.report.whole_at =
                         if self.report.damaged == 0 { self.report.started_at } else { NEVER };
@@ -215,6 +218,18 @@ impl<'a> Walk<'a> {
         self.work_time += begun.elapsed();
         if outcomes.contains(&StripeOutcome::Done) {
             pass.progress_time += begun.elapsed();
+            let (census, mut shards) = (&self.job.census, Vec::new());
+            for (task, _) in
+                tasks.iter().zip(&outcomes).filter(|(_, outcome)| **outcome == StripeOutcome::Done)
+            {
+                shards.extend(planner.to_free(task));
+            }
+            if !shards.is_empty() {
+                // Work that was waiting for room should not wait long now.
+                self.job.retries = 0;
+            }
+            dispatch::free(census, &situation.view, shards).await;
+            census.liveness.measure(&situation.view, &census.nodes).await;
         }
         self.job.strikes.note(&tasks, &outcomes);
         for ((stripe, task), outcome) in chosen.into_iter().zip(tasks).zip(outcomes) {
@@ -270,7 +285,11 @@ impl<'a> Walk<'a> {
             },
         };
         self.last_loss = Some((blob.data, is_accepted));
-        pass.findings.add(&if is_accepted { Findings { damaged: 0, unreadable: 0, ..found } } else { found });
+        pass.findings.add(&if is_accepted {
+            Findings { damaged: 0, unreadable: 0, accepted_losses: 1, ..found }
+        } else {
+            found
+        });
         Ok(())
     }
 

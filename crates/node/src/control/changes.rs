@@ -2,10 +2,15 @@
 //!
 //! The index refuses what would break a rule; what is refused here would be legal and regretted.
 
+mod fit;
+
+pub(super) use fit::Intent;
+
 use super::address::Answer;
 use esker_cluster::ClusterView;
 use esker_cluster::topology::NodeRecord;
 use esker_rpc::ControlError;
+use esker_rpc::transport::NodeAddress;
 use esker_types::{NodeId, NodeRole, NodeState};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -47,6 +52,21 @@ fn others(view: &ClusterView, node: NodeId, role: NodeRole) -> usize {
         *other != node && record.state == NodeState::Active && record.info.roles.has(role)
     });
     active.count()
+}
+
+/// Whether a node is a `--disk`, which has the metadata role only while the index needs it.
+fn is_data_disk(record: &NodeRecord) -> bool {
+    NodeAddress::parse(&record.info.address).disk().is_some() && record.info.roles.has(NodeRole::Storage)
+}
+
+/// Whether another working disk of the node's server would take over its metadata role.
+fn has_heir(view: &ClusterView, node: NodeId, record: &NodeRecord, absent: &BTreeSet<NodeId>) -> bool {
+    let own = NodeAddress::parse(&record.info.address);
+    own.disk().is_some()
+        && view.nodes().iter().any(|(id, other)| {
+            let works = *id != node && other.state == NodeState::Active && !absent.contains(id);
+            works && is_data_disk(other) && NodeAddress::parse(&other.info.address).process() == own.process()
+        })
 }
 
 /// The placement groups that name a node.
@@ -123,7 +143,10 @@ pub(super) fn drain(
         NodeState::Removed => return Err(refused(format!("node {node} was removed already"))),
         NodeState::Active => {}
     }
-    if record.info.roles.has(NodeRole::Metadata) && others(view, node, NodeRole::Metadata) == 0 {
+    if record.info.roles.has(NodeRole::Metadata)
+        && others(view, node, NodeRole::Metadata) == 0
+        && !has_heir(view, node, record, absent)
+    {
         return Err(refused(format!("node {node} is the last metadata node: add another one first")));
     }
     if record.info.roles.has(NodeRole::Storage) {
@@ -210,8 +233,9 @@ pub(super) fn replace(
     let record = registered(view, old)?;
     if let Some(new) = new {
         let by = registered(view, new)?;
-        let lacks =
-            record.info.roles.iter().any(|role| role != NodeRole::Gateway && !by.info.roles.has(role));
+        let is_optional =
+            |role| role == NodeRole::Gateway || role == NodeRole::Metadata && is_data_disk(record);
+        let lacks = record.info.roles.iter().any(|role| !is_optional(role) && !by.info.roles.has(role));
         if new == old || by.state != NodeState::Active || lacks {
             return Err(refused(format!(
                 "node {new} can't take the place of {old}: it must be another node, active, and with the same roles"
@@ -295,6 +319,24 @@ mod tests {
         assert_eq!(drain(&view(&[(1, Draining)], &[1]), NodeId(1)), Ok(Verdict::Done));
         assert!(why(drain(&view(&[(1, Lost)], &[2]), NodeId(1))).contains("lost"));
         assert_eq!(drain(&view(&four, &[1]), NodeId(9)), Err(ControlError::NoSuchNode(NodeId(9))));
+    }
+
+    #[test]
+    fn a_data_disk_needs_no_successor_that_has_the_metadata_role_already() {
+        use esker_rpc::testing::sample;
+        let pair = |first, second| {
+            let (old, mut new) = (sample::node(1, Active, first, ""), sample::node(2, Active, second, ""));
+            new.1.info.roles = esker_types::NodeRoles::new([NodeRole::Storage]).unwrap();
+            ClusterView::new(sample::topology([old, new], []))
+        };
+        let (disks, none) = (pair("a:1/x", "a:1/y"), BTreeSet::new());
+        assert_eq!(drain(&disks, NodeId(1), &none), Ok(Verdict::Propose(Draining)));
+        assert!(why(drain(&disks, NodeId(1), &[NodeId(2)].into())).contains("last metadata node"));
+        assert!(why(drain(&pair("a:1/x", "b:1/y"), NodeId(1), &none)).contains("last metadata node"));
+        let needs_roles = |view: &ClusterView| {
+            why(replace(view, NodeId(1), Some(NodeId(2)), Presence::There)).contains("same roles")
+        };
+        assert!(!needs_roles(&disks) && needs_roles(&pair("a:1", "b:1")));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! This node's [`Control`].
 
-use super::changes::{self, ALIVE, Presence, Verdict};
+use super::changes::{self, ALIVE, Intent, Presence, Verdict};
 use super::report::Report;
 use super::rivals::Rivals;
 use super::status::{FORMAT, Status};
@@ -15,7 +15,7 @@ use crate::proposals::Proposals;
 use crate::root::RootRow;
 use async_trait::async_trait;
 use esker_client::api::cluster::AddedNode;
-use esker_cluster::stripe::{Census, Dependents};
+use esker_cluster::stripe::{Census, Dependents, current_report};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_index::query::ErasureStatus;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
@@ -23,7 +23,7 @@ use esker_rpc::{
     AdminApi, AdminRequest, BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest,
     EMPTY_REPLY, Formation, Hello, IdentityKeyBytes, JoinStage, SettingsChange,
 };
-use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo};
+use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo, NodeState};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -362,7 +362,7 @@ impl NodeControl {
         if verdict != Verdict::Done {
             let (erasure, liveness) = (self.erasure_status().await?, &self.member()?.census.liveness);
             shards::drain(&view, &erasure, node, &absent)?;
-            shards::room_to_recode(&view, &erasure, node, &|other| liveness.of(other)?.spare_bytes())?;
+            Intent::Drain(node).check_room(&view, &erasure, &|other| liveness.of(other))?;
         }
         self.settle(node, verdict).await
     }
@@ -376,7 +376,13 @@ impl NodeControl {
         let view = self.view().await?;
         let voters = self.member()?.report.voters();
         let verdict = changes::remove(&view, node, &voters)?;
-        shards::remove(&self.erasure_status().await?, node, verdict)?;
+        let (erasure, liveness) = (self.erasure_status().await?, &self.member()?.census.liveness);
+        let walk = current_report(&view, &erasure, &|other| liveness.of(other));
+        if walk.is_some_and(|walk| shards::holds_only_losses(&view, &erasure, &walk, node)) {
+            self.settle(node, Verdict::Propose(NodeState::Lost)).await?;
+            return self.settle(node, verdict).await;
+        }
+        shards::remove(&erasure, node, verdict)?;
         // A lost node's shards are gone, whatever names them.
         if verdict != Verdict::Done && view.present(node).is_some() {
             self.member()?.proposals.ban_shards(view.raft_groups(), node).await?;
@@ -402,10 +408,14 @@ impl NodeControl {
 
     async fn change_settings(&self, change: SettingsChange) -> Result<(), ControlError> {
         let view = self.view().await?;
-        match agreed::changed(view.settings(), change)? {
-            Some(settings) => self.member()?.proposals.set_settings(settings).await,
-            None => Ok(()),
+        let Some(settings) = agreed::changed(view.settings(), change)? else { return Ok(()) };
+        let member = self.member()?;
+        if settings.replicas > view.settings().replicas {
+            let (intent, erasure) =
+                (Intent::Convert { replicas: change.replicas, mode: None }, self.erasure_status().await?);
+            intent.check_room(&view, &erasure, &|node| member.census.liveness.of(node))?;
         }
+        member.proposals.set_settings(settings).await
     }
 
     async fn upgrade(&self) -> Result<String, ControlError> {

@@ -1,15 +1,14 @@
 //! Which changes of nodes their shards allow, and when a server may restart (erasure 21, 30, 38). Pure.
 
-use super::changes::Verdict;
+use super::changes::{Intent, Verdict};
 use super::status::Status;
-use esker_client::format::{self, counted};
+use esker_client::format::counted;
 use esker_cluster::stripe::{NodeReport, WalkReport};
-use esker_cluster::topology::Topology;
 use esker_cluster::{ClusterView, planning};
 use esker_index::query::ErasureStatus;
 use esker_index::records::ReportSource;
 use esker_rpc::ControlError;
-use esker_types::{Code, ErasureMode, NodeId, NodeRole, NodeState};
+use esker_types::{ErasureMode, NodeId, NodeRole, NodeState};
 use std::collections::BTreeSet;
 
 fn shards_on(erasure: &ErasureStatus, node: NodeId) -> u64 {
@@ -29,7 +28,7 @@ pub(super) fn drain(
     }
     let refused =
         |why: String| ControlError::Refused(format!("node {node} can't be drained: without it, {why}"));
-    let after = while_draining(view, node);
+    let after = Intent::Drain(node).applied_to(view);
     let topology = after.stripe_topology(|other| absent.contains(&other));
     let mut codes = Vec::new();
     if let ErasureMode::Code(code) = view.erasure().settings.mode {
@@ -58,51 +57,22 @@ pub(super) fn drain(
     Ok(())
 }
 
-/// Whether the other nodes have room for the stripes that a drain recodes. `spare_bytes` is none where it is not known.
-pub(super) fn room_to_recode(
+/// Whether a draining node has shards, and all are of stripes whose loss an operator has accepted. Some can never be moved, so the
+/// node leaves as a lost one does (erasure 38). `walk` is the current report.
+pub(super) fn holds_only_losses(
     view: &ClusterView,
     erasure: &ErasureStatus,
+    walk: &WalkReport,
     node: NodeId,
-    spare_bytes: &dyn Fn(NodeId) -> Option<u64>,
-) -> Result<(), ControlError> {
-    let after = while_draining(view, node);
-    let topology = after.stripe_topology(|_| false);
-    let stored = |code: Code, bytes: u64| bytes / code.data() as u64 * code.width() as u64;
-    let (mut old_bytes, mut new_bytes) = (0, 0);
-    // `auto` may narrow although the old code still fits, and its stripes then follow within a day.
-    let narrower = after.code().filter(|new| Some(*new) != view.code());
-    let is_recoded =
-        |old: Code| topology.shares(old).is_err() || narrower.is_some_and(|new| new.data() < old.data());
-    for (old, blobs) in erasure.codes.iter().filter(|(old, _)| is_recoded(*old)) {
-        old_bytes += stored(*old, blobs.bytes);
-        new_bytes += stored(planning::successor(&after, *old).unwrap_or(*old), blobs.bytes);
-    }
-    let Some((_, leaving)) = erasure.nodes.iter().find(|(holder, _)| *holder == node && old_bytes > 0) else {
-        return Ok(());
-    };
-    let needed = (new_bytes + leaving.bytes).saturating_sub(old_bytes);
-    let stays = |other: &NodeId| after.node(*other).is_some_and(|record| record.state == NodeState::Active);
-    let spare: Option<u64> = after.storage_nodes().into_iter().filter(stays).map(spare_bytes).sum();
-    match spare.filter(|spare| *spare < needed) {
-        None => Ok(()),
-        Some(spare) => Err(ControlError::Refused(format!(
-            "node {node} can't be drained: recoding for fewer nodes needs {} more on the others, which can spare {}. Add \
-             a node or delete data first",
-            format::bytes(needed),
-            format::bytes(spare)
-        ))),
-    }
-}
-
-/// The nodes and settings as they would be.
-fn while_draining(view: &ClusterView, node: NodeId) -> ClusterView {
-    let mut nodes = view.nodes().to_vec();
-    for (_, record) in nodes.iter_mut().filter(|(other, _)| *other == node) {
-        record.state = NodeState::Draining;
-    }
-    let topology =
-        Topology { version: view.version(), settings: view.settings(), nodes, placements: Vec::new() };
-    ClusterView::with_erasure(topology, view.erasure())
+) -> bool {
+    let is_draining = |id| view.node(id).is_some_and(|record| record.state == NodeState::Draining);
+    // The report has one sum for all draining nodes.
+    let left: u64 =
+        erasure.nodes.iter().filter(|(id, _)| is_draining(*id)).map(|(_, shards)| shards.count).sum();
+    let is_settled = walk.started_at <= walk.finished_at
+        && walk.nodes_digest == view.nodes_digest()
+        && walk.unreadable == 0;
+    is_draining(node) && shards_on(erasure, node) > 0 && is_settled && left == walk.stuck_shards
 }
 
 /// Whether a node may be removed. The index checks this again, since an upload may still commit a shard.
@@ -113,12 +83,10 @@ pub(super) fn remove(erasure: &ErasureStatus, node: NodeId, verdict: Verdict) ->
         return Ok(());
     }
     let remedy = if walk.started_at <= walk.finished_at && shards <= walk.stuck_shards {
-        format!(
-            "shards of lost stripes can't always be moved. If these stay, run esker accept-loss, stop the node, and run \
-             esker admin node replace {node}"
-        )
+        "shards of lost stripes can't always be moved. If these stay, run esker accept-loss, and try again after the next check \
+         of the stripes (esker admin erasure status)"
     } else {
-        "try again when they have moved (esker admin erasure status)".to_owned()
+        "try again when they have moved (esker admin erasure status)"
     };
     Err(ControlError::Refused(format!(
         "node {node} still holds {}: {remedy}",
@@ -207,19 +175,15 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_that_recodes_needs_room_for_the_new_code() {
-        let tally = |mebibytes: u64| Tally { count: 1, bytes: mebibytes << 20 };
-        let (nodes, codes) = (vec![(NodeId(1), tally(30))], vec![("2+2".parse().unwrap(), tally(60))]);
-        let erasure = ErasureStatus { nodes, codes, ..ErasureStatus::default() };
-        let fits = |machines, spare: Option<u64>| {
-            room_to_recode(&cluster(machines, "auto"), &erasure, NodeId(1), &|_| spare).is_ok()
-        };
-        assert!(fits(4, Some(30 << 20)) && !fits(4, Some(29 << 20)), "each of three goes from 30 to 60 MiB");
-        assert!(fits(4, None) && fits(5, Some(0)));
-        let wide = ErasureStatus { codes: vec![("6+2".parse().unwrap(), tally(60))], ..erasure.clone() };
-        let fits =
-            |machines| room_to_recode(&cluster(machines, "auto"), &wide, NodeId(1), &|_| Some(0)).is_ok();
-        assert!(fits(10) && !fits(9), "6+2 fits eight nodes, but auto takes 4+2");
+    fn only_accepted_losses_are_left_behind_on_a_draining_node() {
+        let view = Intent::Drain(NodeId(1)).applied_to(&cluster(7, "4+2"));
+        let leaves = |walk| holds_only_losses(&view, &stripes(&["4+2"]), &walk, NodeId(1));
+        let walk = WalkReport { stuck_shards: 7, nodes_digest: view.nodes_digest(), ..WalkReport::default() };
+        assert!(leaves(walk));
+        assert!(!leaves(WalkReport { unreadable: 1, ..walk }), "a loss is not accepted");
+        assert!(!leaves(WalkReport { stuck_shards: 6, ..walk }), "a shard is still needed");
+        assert!(!leaves(WalkReport { started_at: Timestamp(1), ..walk }), "the walk is under way");
+        assert!(!leaves(WalkReport { nodes_digest: 0, ..walk }), "it counted another drain");
     }
 
     #[test]

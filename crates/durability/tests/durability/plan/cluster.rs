@@ -24,7 +24,7 @@ pub(crate) struct Applied {
 /// A node that stays, on a host of its own.
 pub(crate) fn node(id: u64, weight: u32) -> PlanNode {
     let domain = Domain { zone: String::new(), host: format!("host {id}") };
-    PlanNode { id: NodeId(id), weight, domain, eligibility: Eligibility::Stays }
+    PlanNode { id: NodeId(id), weight, domain, eligibility: Eligibility::Stays, room: None }
 }
 
 /// The node in a zone.

@@ -1,5 +1,6 @@
 //! What should happen to one stripe (erasure 1, 20, 21). Pure.
 
+mod rooms;
 #[cfg(test)]
 mod tests;
 
@@ -7,11 +8,13 @@ use super::findings::Findings;
 use super::situation::Situation;
 use esker_cluster::planning;
 use esker_cluster::stripe::{CheckedStripe, Presence};
+use esker_durability::room::Mark;
 use esker_durability::stripe::{Balance, Tolerance, Topology};
-use esker_index::records::StripeRecord;
+use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::transport::NodeAddress;
 use esker_rpc::{StripePurpose, StripeTask};
-use esker_types::{Code, NodeId};
+use esker_types::{Code, ErasureMode, NodeId};
+use rooms::Rooms;
 use std::collections::BTreeMap;
 
 /// Why a stripe should change, most urgent first.
@@ -23,6 +26,8 @@ pub(super) enum Urgency {
     Breach,
     /// It has shards on nodes that are leaving.
     Drain,
+    /// It has shards on nodes that are running out of room.
+    Relief,
     /// It has an old code. This comes before balancing, because it places all shards anew.
     Recode,
     /// It has shards on nodes above their share.
@@ -59,6 +64,7 @@ pub(super) struct Planner<'a> {
     situation: &'a Situation,
     topology: Topology,
     balance: Balance,
+    rooms: Rooms<'a>,
     /// The codes in use, with the codes that replace them.
     successors: BTreeMap<Code, Option<Code>>,
     recoding: Recoding,
@@ -74,7 +80,7 @@ impl<'a> Planner<'a> {
         };
         let balance = Balance::new(&topology, &coded, used, situation.balance_floor_bytes);
         let successors = coded.iter().map(|(code, _)| (*code, planning::successor(view, *code))).collect();
-        Planner { situation, topology, balance, successors, recoding }
+        Planner { situation, topology, balance, rooms: Rooms::new(situation), successors, recoding }
     }
 
     /// The most urgent change that is possible now. A stripe may need another one afterwards.
@@ -86,8 +92,11 @@ impl<'a> Planner<'a> {
         if !stripe.is_readable() {
             return Plan::Blocked;
         }
-        let change = self.repair(stripe).or_else(|| self.relocate(stripe)).or_else(|| self.recode(stripe));
-        if let Some((urgency, task)) = change.or_else(|| self.rebalance(stripe)) {
+        let change = self.repair(stripe).or_else(|| self.relocate(stripe));
+        let for_room = || {
+            self.recode(stripe).into_iter().chain(self.relieve(stripe)).min_by_key(|(urgency, _)| *urgency)
+        };
+        if let Some((urgency, task)) = change.or_else(for_room).or_else(|| self.rebalance(stripe)) {
             return Plan::Change(urgency, task);
         }
         let is_stuck = |number: usize| {
@@ -104,12 +113,20 @@ impl<'a> Planner<'a> {
 
     /// Counts a task that will be carried out, so that the next stripes go to other nodes.
     pub(super) fn book(&mut self, task: &StripeTask) {
+        self.rooms.book(task);
         for shard in &task.seen.shards {
             self.balance.remove(shard.node, task.seen.payload_length());
         }
         for node in &task.nodes {
             self.balance.add(*node, task.seen.length.div_ceil(task.code.data() as u64));
         }
+    }
+
+    /// The shards that a task has replaced on nodes which can't spare their room for the grace period.
+    pub(super) fn to_free(&self, task: &StripeTask) -> Vec<ShardRef> {
+        let is_tight =
+            |node| self.rooms.during(node).is_some_and(|room| !room.can_take(task.seen.length, Mark::Spare));
+        rooms::replaced(task).filter(|shard| is_tight(shard.node)).collect()
     }
 
     /// The bytes that nodes hold beyond their shares.
@@ -138,9 +155,21 @@ impl<'a> Planner<'a> {
                 // On a draining node, a shard is still better than none.
                 in_place.filter(|node| !self.situation.is_leaving(*node)).or_else(elsewhere).or(in_place)
             };
+            // Data that the next failure would destroy matters more than uploads, and a damaged shard gives its own room back.
+            let may_fill = |node| {
+                spare(stripe) + draft.replace.len() == 0
+                    || node == draft.nodes[number] && stripe.shards[number] == Presence::Missing
+            };
+            let bytes = stripe.row.payload_length();
             let target = self.situation.strikes.avoid(|is_sound| {
-                among(&|node| is_sound(node) && self.situation.has_room(node))
-                    .or_else(|| among(&|node| is_sound(node) && self.situation.is_writable(node)))
+                let above = |mark| among(&|node| is_sound(node) && self.rooms.can_take(node, bytes, mark));
+                (Mark::BOTH.into_iter().find_map(above))
+                    .or_else(|| {
+                        among(&|node| is_sound(node) && may_fill(node) && self.situation.has_room(node))
+                    })
+                    .or_else(|| {
+                        among(&|node| is_sound(node) && may_fill(node) && self.situation.is_writable(node))
+                    })
             });
             draft.assign(number, target);
         }
@@ -160,11 +189,7 @@ impl<'a> Planner<'a> {
             if self.situation.is_leaving(node)
                 || !is_spread && self.topology.is_crowded(code, &draft.nodes, node)
             {
-                let target = self.situation.strikes.avoid(|is_sound| {
-                    let fits = |node| is_sound(node) && self.situation.has_room(node);
-                    let used = |node| self.used_beside(&stripe.row, node).filter(|_| fits(node));
-                    self.topology.replacements(code, &draft.others(number), used).pop()
-                });
+                let target = self.new_place(&draft, number, |_| true);
                 draft.assign(number, target);
             }
         }
@@ -172,6 +197,35 @@ impl<'a> Planner<'a> {
             if is_spread { Urgency::Drain } else { Urgency::Breach },
             draft.into_task(StripePurpose::Move)?,
         ))
+    }
+
+    /// Moves a shard off the node with the least room that has to yield one, whatever the weights say.
+    fn relieve(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
+        let (bytes, mut draft) = (stripe.row.payload_length(), Draft::new(stripe));
+        let intact = (0..stripe.shards.len()).filter(|number| stripe.shards[*number] == Presence::Intact);
+        let rooms = intact.filter_map(|number| Some((number, self.rooms.after(draft.nodes[number])?)));
+        let mut tight: Vec<_> = rooms.filter(|(_, room)| room.is_well_below(Mark::Spare)).collect();
+        tight.sort_by_key(|(_, room)| room.free_permille());
+        let (number, node) = tight.into_iter().find_map(|(number, from)| {
+            let helps = |node| self.rooms.during(node).is_some_and(|to| from.yields_to(to, bytes));
+            Some((number, self.new_place(&draft, number, helps)?))
+        })?;
+        draft.assign(number, Some(node));
+        Some((Urgency::Relief, draft.into_task(StripePurpose::Move)?))
+    }
+
+    /// A node with room for an intact shard, within the limits for hosts and zones.
+    fn new_place(&self, draft: &Draft<'_>, number: usize, suits: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+        let row = &draft.stripe.row;
+        self.situation.strikes.avoid(|is_sound| {
+            Mark::BOTH.into_iter().find_map(|mark| {
+                let fits = |node| {
+                    is_sound(node) && suits(node) && self.rooms.can_take(node, row.payload_length(), mark)
+                };
+                let used = |node| self.used_beside(row, node).filter(|_| fits(node));
+                self.topology.replacements(row.code, &draft.others(number), used).pop()
+            })
+        })
     }
 
     fn recode(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
@@ -192,11 +246,20 @@ impl<'a> Planner<'a> {
         } else {
             return None;
         };
+        let bytes = row.length.div_ceil(code.data() as u64);
+        // A code that takes more space is not worth the room that rebuilds need, unless an operator has chosen it.
+        let is_optional =
+            urgency == Urgency::Recode && self.situation.view.erasure().settings.mode == ErasureMode::Auto;
+        let marks: &[Mark] = if is_optional { &[Mark::Spare] } else { &Mark::BOTH };
         let mut nodes = self.situation.strikes.avoid(|is_sound| {
-            self.topology.choose(code, |node| {
-                let freed = if holds(row, node) { row.payload_length() } else { 0 };
-                let fits = is_sound(node) && self.situation.has_spare_room(node);
-                fits.then(|| self.balance.used(node).saturating_sub(freed))
+            marks.iter().find_map(|mark| {
+                self.topology.choose(code, |node| {
+                    let freed = if holds(row, node) { row.payload_length() } else { 0 };
+                    let gains = freed >= bytes
+                        && self.rooms.during(node).is_some_and(|room| room.free_bytes >= bytes);
+                    let fits = is_sound(node) && (gains || self.rooms.can_take(node, bytes, *mark));
+                    fits.then(|| self.balance.used(node).saturating_sub(freed))
+                })
             })
         })?;
         // Reads go to the data shards, which come first. The emptiest nodes should not get them all.
@@ -211,7 +274,7 @@ impl<'a> Planner<'a> {
             return None;
         }
         let (row, mut draft) = (&stripe.row, Draft::new(stripe));
-        let has_room = |node| self.situation.has_spare_room(node);
+        let has_room = |node| self.rooms.can_take(node, row.payload_length(), Mark::Spare);
         // This ends: a node that gets a shard is below its share, and so gives none away.
         while let Some((number, node)) =
             self.balance.direct_move(row.code, &draft.nodes, row.payload_length(), has_room)

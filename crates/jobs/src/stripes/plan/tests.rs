@@ -26,6 +26,8 @@ struct Cluster {
     strikes: Strikes,
     recoding: Recoding,
     balance_floor_bytes: u64,
+    /// Of the nodes that tell their size.
+    sizes: BTreeMap<NodeId, u64>,
 }
 
 impl Cluster {
@@ -104,6 +106,17 @@ impl Cluster {
                 .iter()
                 .for_each(|shard| count(nodes.entry(shard.node).or_default(), row.payload_length()));
         }
+        let mut liveness = self.liveness.clone();
+        for (node, &capacity_bytes) in &self.sizes {
+            let live_bytes = nodes.get(node).map_or(0, |shards| shards.bytes);
+            let usage = StorageUsage {
+                capacity_bytes,
+                live_bytes,
+                free_bytes: capacity_bytes - live_bytes,
+                ..StorageUsage::default()
+            };
+            liveness.get_mut(node).unwrap().usage = Some(usage);
+        }
         let (nodes, codes) = (Vec::from_iter(nodes), Vec::from_iter(codes));
         let settings = ClusterSettings::default();
         let topology =
@@ -115,7 +128,7 @@ impl Cluster {
             silent_groups: Vec::new(),
             view: Arc::new(view),
             status,
-            liveness: self.liveness.clone(),
+            liveness,
             strikes: self.strikes.clone(),
             timing: WalkTiming::default(),
             balance_floor_bytes: self.balance_floor_bytes,
@@ -299,13 +312,19 @@ fn replacing_two_of_six_disks_writes_two_shards() {
 
 #[test]
 fn recoding_leaves_a_tenth_free_and_a_repair_takes_a_full_node_if_there_is_no_other() {
-    let fill = |cluster: &mut Cluster, node: u64, free_bytes, condition| {
+    let fill = |cluster: &mut Cluster, node: u64, free: u64, condition| {
         let disks = vec![DiskUsage { condition, ..DiskUsage::default() }];
-        let usage = StorageUsage { capacity_bytes: 100, free_bytes, disks, ..StorageUsage::default() };
+        let usage = StorageUsage {
+            capacity_bytes: 100 << 30,
+            free_bytes: free << 30,
+            live_bytes: (100 - free) << 30,
+            disks,
+            ..StorageUsage::default()
+        };
         cluster.liveness.get_mut(&NodeId(node)).unwrap().usage = Some(usage);
     };
     let mut cluster =
-        Cluster { recoding: Recoding::All, ..Cluster::new("abcd", "2+2").with("2+1", &[1, 2, 3]) };
+        Cluster { recoding: Recoding::All, ..Cluster::new("abcd", "auto").with("2+1", &[1, 2, 3]) };
     fill(&mut cluster, 4, 11, DiskCondition::Sound);
     assert_eq!(cluster.change().0, Urgency::Recode);
     fill(&mut cluster, 4, 9, DiskCondition::Sound);
@@ -377,6 +396,37 @@ fn a_small_store_is_balanced_only_for_a_new_node() {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn shards_leave_room_for_clients_and_all_find_a_place_if_they_fit(
+        old in prop::collection::vec((1..3u32, prop_oneof![Just(100), 50..100u64]), 4..8),
+        new in prop::collection::vec((1..9u32, 50..300u64), 0..3),
+        hosts in prop::sample::select(vec!["a", "abc", "abcdefghij"]),
+        first in prop::sample::select(vec![NodeState::Active, NodeState::Draining, NodeState::Lost]),
+    ) {
+        let (mut cluster, mut hosts) = (Cluster::new("", "2+2"), hosts.chars().cycle());
+        old.iter().for_each(|(weight, _)| cluster.add(hosts.next().unwrap(), *weight));
+        cluster.upload("2+2".parse().unwrap(), 150);
+        for ((node, shards), (_, percent)) in cluster.situation().status.nodes.into_iter().zip(old) {
+            cluster.sizes.insert(node, shards.bytes * 100 / percent);
+        }
+        for (weight, shards) in new {
+            cluster.add(hosts.next().unwrap(), weight);
+            cluster.sizes.insert(NodeId(cluster.nodes.len() as u64), shards * CHUNK_BYTES / 2);
+        }
+        cluster.set_state(1, first);
+        let before = cluster.situation();
+        let store = esker_cluster::room::store(&before.view, &|node| before.liveness.get(&node).cloned(), &before.status);
+        let fits = before.view.code().is_some() && store.unwrap().shortfall_bytes() == 0;
+        cluster.settle();
+        let after = cluster.situation();
+        prop_assert!(!fits || after.stranded_shards() == 0, "{:?} of {:?}", after.status.nodes, cluster.sizes);
+        for node in cluster.sizes.keys() {
+            let (was, is) = (before.room(*node).unwrap(), after.room(*node).unwrap());
+            prop_assert!(is.can_take(0, Mark::Clients) || is.free_bytes >= was.free_bytes, "{was:?}, {is:?}");
+            prop_assert!(!(fits && is.is_well_below(Mark::Clients)), "{is:?}");
+        }
+    }
 
     /// `settle` checks every task, and that there is a last one.
     #[test]

@@ -8,6 +8,7 @@ pub(super) use margin::stripe_margin;
 pub(super) use status::{problems, status, warnings};
 
 use super::agreed;
+use super::changes::Intent;
 use super::node::{Member, json};
 use crate::settings::check_parity;
 use esker_client::api::cluster::erasure::Erasure;
@@ -30,8 +31,12 @@ pub(super) async fn answer(
     match request {
         ErasureRequest::Status => {}
         ErasureRequest::Plan(mode) => {
-            let plan = plan::plan(view, &rows(member).await?, &member.report.nodes(view), mode);
+            let rows = rows(member).await?;
+            let plan = plan::plan(view, &rows, &member.report.nodes(view), mode);
             let mut plan = plan.map_err(ControlError::Refused)?;
+            let fit = Intent::Convert { replicas: None, mode }
+                .check_room(view, &rows, &|node| member.census.liveness.of(node));
+            plan.notes.extend(fit.err().map(|refusal| refusal.to_string()));
             plan.notes.extend((!is_supported).then_some(unfinished));
             return json(&plan);
         }
@@ -57,6 +62,12 @@ async fn set(member: &Member, view: &ClusterView, change: ErasureChange) -> Resu
     let command = checked(view, change).map_err(ControlError::Refused)?;
     let has_others = change.others != SettingsChange::default();
     let others = if has_others { agreed::changed(view.settings(), change.others)? } else { None };
+    let (replicas, mode) = (change.others.replicas, change.mode);
+    if replicas > Some(view.settings().replicas) || mode.is_some_and(|mode| mode != ErasureMode::Off) {
+        let rows = rows(member).await?;
+        Intent::Convert { replicas, mode }
+            .check_room(view, &rows, &|node| member.census.liveness.of(node))?;
+    }
     member.proposals.set_erasure(command).await?;
     let Some(settings) = others else { return Ok(()) };
     member.proposals.set_settings(settings).await.map_err(|error| {

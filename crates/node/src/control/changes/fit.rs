@@ -1,0 +1,158 @@
+//! Whether the data still fits after a drain, or with other replicas or another code. Pure.
+
+use esker_client::format::{bytes, counted};
+use esker_cluster::planning::{self, LivenessOf};
+use esker_cluster::topology::Topology;
+use esker_cluster::{ClusterView, room};
+use esker_index::query::ErasureStatus;
+use esker_rpc::ControlError;
+use esker_types::{ErasureMode, NodeId, NodeState};
+use std::num::NonZeroU8;
+
+/// What an operator wants to change.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Intent {
+    Drain(NodeId),
+    Convert { replicas: Option<NonZeroU8>, mode: Option<ErasureMode> },
+}
+
+impl Intent {
+    /// The cluster as it would be, before any data has moved.
+    pub(crate) fn applied_to(self, view: &ClusterView) -> ClusterView {
+        let (mut nodes, mut settings, mut erasure) = (view.nodes().to_vec(), view.settings(), view.erasure());
+        match self {
+            Intent::Drain(node) => {
+                for (_, record) in nodes.iter_mut().filter(|(other, _)| *other == node) {
+                    record.state = NodeState::Draining;
+                }
+            }
+            Intent::Convert { replicas, mode } => {
+                settings.replicas = replicas.unwrap_or(settings.replicas);
+                erasure.settings.mode = mode.unwrap_or(erasure.settings.mode);
+            }
+        }
+        let placements = view.placements().to_vec();
+        ClusterView::with_erasure(Topology { version: view.version(), settings, nodes, placements }, erasure)
+    }
+
+    /// Refuses a change after which more data has no room than before. So a full store may still take a code that saves space.
+    /// Nothing is refused while sizes are unknown: moves stop by themselves where room ends.
+    pub(crate) fn check_room(
+        self,
+        view: &ClusterView,
+        erasure: &ErasureStatus,
+        liveness: &LivenessOf<'_>,
+    ) -> Result<(), ControlError> {
+        let changed = self.applied_to(view);
+        let Some((before, mut after)) =
+            room::store(view, liveness, erasure).zip(room::store(&changed, liveness, erasure))
+        else {
+            return Ok(());
+        };
+        let topology = changed.stripe_topology(|_| false);
+        for ((code, _), (_, blobs)) in after.coded.iter_mut().zip(&erasure.codes) {
+            if changed.code() != view.code() || topology.shares(*code).is_err() {
+                let mean_length = blobs.bytes / blobs.count.max(1);
+                *code = planning::successor(&changed, *code)
+                    .and_then(|new| new.for_length(mean_length))
+                    .unwrap_or(*code);
+            }
+        }
+        // Nothing counts the blobs that are too short to be coded. Once there is a code, they are the replicas that are left.
+        if let (None, Some(code)) = (view.code(), changed.code()) {
+            after.coded.push((code, std::mem::take(&mut after.replicated_bytes)));
+        }
+        let shortfall = after.shortfall_bytes();
+        if shortfall <= before.shortfall_bytes() {
+            return Ok(());
+        }
+        let subject = match self {
+            Intent::Drain(node) => format!("node {node} can't be drained: on the other nodes"),
+            Intent::Convert { .. } => "the data does not fit: with these settings".to_owned(),
+        };
+        let disks = after.disks_needed().map_or_else(
+            || "disks".to_owned(),
+            |more| {
+                format!(
+                    "{} with room for {}",
+                    counted(more.count as u64, "disk", "disks"),
+                    bytes(more.size_bytes)
+                )
+            },
+        );
+        Err(ControlError::Refused(format!(
+            "{subject}, replicas and shards would take {}, which is {} more than fits with a tenth of each node left free. Add \
+             {disks}, or delete data first",
+            bytes(after.stored_bytes()),
+            bytes(shortfall)
+        )))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_cluster::background::NodeLiveness;
+    use esker_index::records::{ErasureRecord, Tally};
+    use esker_rpc::StorageUsage;
+    use esker_rpc::testing::sample;
+    use esker_types::ErasureSettings;
+
+    const DRAIN: Intent = Intent::Drain(NodeId(1));
+
+    /// The refusal, if any, on four nodes of 100 MiB that are so full: of shards of 2+2 under `auto`, and otherwise of replicas.
+    fn refusal(mode: &str, percent: u64, intent: Intent) -> Option<String> {
+        let nodes =
+            (1..=4).map(|id: u64| sample::node(id, NodeState::Active, &format!("{id}:1"), &id.to_string()));
+        let sets = [[1, 2, 3], [2, 3, 4], [1, 3, 4], [1, 2, 4]];
+        let placements = (0..).zip(sets).map(|(group, set)| sample::placement(group, 1, &set, &[]));
+        let settings = ErasureSettings { mode: mode.parse().unwrap(), ..ErasureSettings::default() };
+        let view = ClusterView::with_erasure(
+            sample::topology(nodes, placements),
+            ErasureRecord { settings, ever_on: true },
+        );
+        let (live_bytes, mut erasure) = (percent << 20, ErasureStatus::default());
+        if let Some(code) = view.code() {
+            erasure.nodes =
+                (1..=4).map(|id| (NodeId(id), Tally { count: percent, bytes: live_bytes })).collect();
+            erasure.codes = vec![(code, Tally { count: percent, bytes: 2 * live_bytes })];
+        }
+        let usage = StorageUsage {
+            capacity_bytes: 100 << 20,
+            free_bytes: (100 - percent) << 20,
+            live_bytes,
+            ..StorageUsage::default()
+        };
+        let liveness = |_| Some(NodeLiveness { usage: Some(usage.clone()), ..NodeLiveness::default() });
+        intent.check_room(&view, &erasure, &liveness).err().map(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_drain_needs_room_for_replicas_and_for_the_code_that_follows() {
+        assert_eq!(refusal("off", 67, DRAIN), None);
+        let why = refusal("off", 78, DRAIN).unwrap();
+        assert!(
+            why.contains("take 312") && why.contains("is 42") && why.contains("Add 1 disk with"),
+            "{why}"
+        );
+        assert_eq!(refusal("auto", 45, DRAIN), None);
+        assert!(refusal("auto", 46, DRAIN).is_some(), "three copies take twice as much of each node");
+    }
+
+    #[test]
+    fn a_conversion_must_fit_unless_it_saves_space() {
+        let to = |replicas, mode: &str| Intent::Convert {
+            replicas: NonZeroU8::new(replicas),
+            mode: mode.parse().ok(),
+        };
+        assert_eq!(refusal("off", 67, to(4, "off")), None);
+        assert!(refusal("off", 68, to(4, "off")).is_some());
+        assert!(refusal("off", 68, to(0, "1+3")).is_some());
+        assert!(refusal("auto", 61, to(0, "1+2")).is_some());
+        for (mode, intent) in
+            [("off", to(2, "off")), ("off", to(0, "2+2")), ("auto", to(0, "3+1")), ("auto", to(0, "off"))]
+        {
+            assert_eq!(refusal(mode, 100, intent), None, "{intent:?}");
+        }
+    }
+}
