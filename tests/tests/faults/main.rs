@@ -14,6 +14,7 @@ mod backup_pruning;
 mod clock_jumps;
 mod clocks;
 mod damage;
+mod devices;
 mod disk_nodes;
 mod disks;
 mod freezes;

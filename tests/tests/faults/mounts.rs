@@ -39,16 +39,39 @@ impl Image {
 
     /// The same with so many bytes, which take space only once they are written.
     pub(crate) fn sized(at: PathBuf, bytes: u64) -> Image {
+        let mount = Image::blank(at, bytes);
+        run("mkfs.ext4", &["-q", "-F", text(&mount.image)]);
+        mount.mount();
+        mount
+    }
+
+    /// One with btrfs instead of ext4, which can have subvolumes but can't be made to fail.
+    pub(crate) fn btrfs(at: PathBuf) -> Image {
+        let mount = Image::blank(at, 8 << 30);
+        run("mkfs.btrfs", &["-q", text(&mount.image)]);
+        run("mount", &["-o", "loop", text(&mount.image), text(&mount.at)]);
+        mount
+    }
+
+    fn blank(at: PathBuf, bytes: u64) -> Image {
         std::fs::create_dir_all(&at).expect("it is ours");
         let image = at.with_extension("image");
         // An earlier one may still be attached to its loop device.
         let _ = std::fs::remove_file(&image);
         let file = std::fs::File::create(&image).expect("it is ours");
         file.set_len(bytes).expect("it is ours");
-        run("mkfs.ext4", &["-q", "-F", text(&image)]);
-        let mount = Image { at, image };
-        mount.mount();
-        mount
+        Image { at, image }
+    }
+
+    pub(crate) fn subvolume(&self, name: &str) -> PathBuf {
+        let path = self.at.join(name);
+        run("btrfs", &["subvolume", "create", text(&path)]);
+        path
+    }
+
+    /// The name of its loop device.
+    pub(crate) fn device(&self) -> String {
+        run("findmnt", &["--noheadings", "--output", "SOURCE", text(&self.at)]).replace("/dev/", "")
     }
 
     pub(crate) fn mount(&self) {
@@ -58,9 +81,7 @@ impl Image {
 
     /// Lets it find an error in itself.
     pub(crate) fn become_read_only(&self) {
-        let device = run("findmnt", &["--noheadings", "--output", "SOURCE", text(&self.at)]);
-        let device = Path::new(&device).file_name().expect("a device");
-        let trigger = Path::new("/sys/fs/ext4").join(device).join("trigger_fs_error");
+        let trigger = Path::new("/sys/fs/ext4").join(self.device()).join("trigger_fs_error");
         std::fs::write(&trigger, "1").unwrap_or_else(|error| panic!("{}: {error}", trigger.display()));
         let refused = std::fs::write(self.at.join("probe"), "").expect_err("it is read-only");
         assert_eq!(refused.kind(), std::io::ErrorKind::ReadOnlyFilesystem);
@@ -89,6 +110,23 @@ impl Image {
 impl Drop for Image {
     fn drop(&mut self) {
         let _ = Command::new("umount").arg("-l").arg(&self.at).output();
+    }
+}
+
+/// A bind mount, which is how a container gets a directory of its host.
+pub(crate) struct Bound(PathBuf);
+
+impl Bound {
+    pub(crate) fn new(from: &Path, at: PathBuf) -> Bound {
+        std::fs::create_dir_all(&at).expect("it is ours");
+        run("mount", &["--bind", text(from), text(&at)]);
+        Bound(at)
+    }
+}
+
+impl Drop for Bound {
+    fn drop(&mut self) {
+        let _ = Command::new("umount").arg("-l").arg(&self.0).output();
     }
 }
 
