@@ -18,7 +18,7 @@ const RECORD_BYTES_MAX: u64 = 4096;
 pub(crate) const FOLDER: &str = "blob-indexes";
 
 /// Whether a keyspace belongs to the blob index. All others are the replica's.
-pub(crate) fn has_keyspace(name: &str) -> bool {
+pub fn has_keyspace(name: &str) -> bool {
     name.starts_with("storage.")
 }
 

@@ -171,7 +171,10 @@ impl Registrar {
                 match view.node(self.node) {
                     Some(record) if !record.takes_part() => return Dismissal::Up(record.state),
                     Some(record) if record.info != own => {
-                        tracing::warn!(known = ?record.info, ?own, "the cluster is told again what this node is");
+                        // A disk's roles change in normal operation.
+                        if record.info.roles == own.roles {
+                            tracing::warn!(known = ?record.info, ?own, "the cluster is told again what this node is");
+                        }
                         match self.register().await {
                             Ok(()) => {}
                             Err(StartError::Gone(state)) => return Dismissal::Up(state),

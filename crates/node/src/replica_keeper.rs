@@ -23,6 +23,7 @@ const INTERVAL: Duration = Duration::from_millis(300);
 /// After a replica could not be created: each failure is logged.
 const FAILED_PAUSE: Duration = Duration::from_secs(30);
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+const CONFIRMERS: usize = 5;
 /// The topology is read every second.
 const VIEW_AGE_MAX: Duration = Duration::from_secs(3);
 
@@ -152,11 +153,13 @@ impl ReplicaKeeper {
     }
 
     async fn confirm(&self, view: &ClusterView) -> Option<Departure> {
-        let (mut members, leader) = (metadata_nodes(view), self.remote.leader(GroupId::DIRECTORY));
-        members.sort_by_key(|(node, _)| Some(*node) != leader);
-        for member in members {
-            let asked = Departure::confirm(self.host.network.clone(), member);
-            if let Ok(Ok(departure)) = timeout(CALL_TIMEOUT, asked).await {
+        // Several at once, since some may be giving up their replicas, too.
+        for members in metadata_nodes(view).chunks(CONFIRMERS) {
+            let asked: Vec<_> = members
+                .iter()
+                .map(|member| Departure::confirm(self.host.network.clone(), member.clone()))
+                .collect();
+            if let Ok(Ok((departure, _))) = timeout(CALL_TIMEOUT, futures::future::select_ok(asked)).await {
                 return departure;
             }
         }

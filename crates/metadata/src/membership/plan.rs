@@ -96,18 +96,19 @@ impl Situation {
     /// The situation of a further group, which only these nodes should have (scale 1). Other voters keep their seats until
     /// those can take them, and then leave.
     pub(crate) fn limited_to(mut self, wanted: &[NodeId]) -> Situation {
-        // The plan of the group takes it off data disks.
-        for listed in self.nodes.values_mut().filter(|listed| listed.role == ReplicaRole::Superseded) {
-            listed.role = ReplicaRole::Stays;
-        }
-        for (node, listed) in self.nodes.iter_mut().filter(|(node, _)| !wanted.contains(node)) {
+        for (node, listed) in &mut self.nodes {
             listed.role = match listed.role {
+                // The plan of the group has yet to take it off this data disk.
+                ReplicaRole::Superseded if wanted.contains(node) => ReplicaRole::Stays,
+                role if wanted.contains(node) => role,
                 _ if !self.voters.contains(node) => ReplicaRole::Gone,
                 ReplicaRole::Stays => ReplicaRole::Leaves,
                 other => other,
             };
         }
-        self.voters_max = wanted.len();
+        // The group must not shrink to fewer data disks while its index disks are being filled.
+        let is_moving = self.voters.iter().any(|voter| self.role(*voter) == ReplicaRole::Superseded);
+        self.voters_max = if is_moving { wanted.len().max(self.voters.len()) } else { wanted.len() };
         self
     }
 

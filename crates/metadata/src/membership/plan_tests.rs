@@ -69,6 +69,9 @@ fn data_disks_keep_all_seats_filled_until_every_index_disk_is_ready() {
         let mut now = situation(&[&data_disks, index_disks].concat(), &data_disks, &nodes);
         now.voters_max = 5;
         now.caught_up.remove(&NodeId(6));
+        let mut further = now.clone().limited_to(&Vec::from_iter(ids(index_disks)));
+        settle(&mut further);
+        assert_eq!(further.voters.len(), 5);
         settle(&mut now);
         assert_eq!(now.voters.len(), 5);
         now.caught_up.insert(NodeId(6));

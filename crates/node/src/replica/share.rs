@@ -55,8 +55,10 @@ impl Situation<'_> {
             *node == own || !(self.liveness)(*node).is_silent() || holds(disk) && !holds(record)
         });
         disks.sort_by_key(|(node, disk)| {
-            let is_full = !holds(disk) && (self.liveness)(*node).is_full();
-            (!holds(disk), !self.is_needed(*node), is_full, Reverse(disk.info.weight), *node)
+            // A replica that got no rows before its disk was full makes way for another.
+            let is_full =
+                (self.liveness)(*node).is_full() && (!holds(disk) || *node == own && self.voters.is_empty());
+            (is_full, !holds(disk), !self.is_needed(*node), Reverse(disk.info.weight), *node)
         });
         disks.iter().take(share).any(|(node, _)| *node == own)
     }
@@ -154,6 +156,12 @@ mod tests {
         let mut nodes = disks(&[(0, true); 5]);
         nodes[4].1.info.roles = NodeRoles::new([NodeRole::Metadata]).unwrap();
         assert_eq!(settle(nodes.clone(), &[NodeId(1), NodeId(4)], None), [1]);
+        nodes[4].1.info.weight = 3;
+        assert_eq!(
+            settle(nodes.clone(), &[NodeId(1), NodeId(4)], None),
+            [0, 1],
+            "two index disks have yet to join"
+        );
         nodes[4].1.state = NodeState::Draining;
         assert_eq!(settle(nodes, &[NodeId(4)], None), [0, 1, 2]);
     }

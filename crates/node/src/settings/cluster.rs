@@ -92,8 +92,14 @@ impl ClusterSettings {
         self.disk_node.as_ref().map(|node| &node.address).or(of_process).cloned().unwrap_or_default()
     }
 
+    /// Makes these the settings of one of a server's `count` index disks.
+    pub fn become_index_disk(&mut self, count: usize) {
+        self.roles = self.roles_without(NodeRole::Storage);
+        self.weight = u32::try_from(count).ok().and_then(NonZeroU32::new);
+    }
+
     /// The roles other than this one, unless it is the only one.
-    pub fn roles_without(&self, role: NodeRole) -> NodeRoles {
+    pub(crate) fn roles_without(&self, role: NodeRole) -> NodeRoles {
         NodeRoles::new(self.roles.iter().filter(|other| *other != role)).unwrap_or(self.roles)
     }
 

@@ -13,12 +13,17 @@ use esker_node::settings::{
     Beginning, DataDirs, DiskNode, IndexDisk, RootKeys, Settings, SharedDevice, WithoutData,
 };
 use esker_rpc::transport::Switchboard;
-use esker_types::{NodeId, NodeRole};
+use esker_types::NodeId;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+
+/// How long data disks wait for an index disk that is open, but has not started.
+const INDEX_DISK_START: Duration = Duration::from_secs(10);
 
 /// The process, as its disks' nodes and their supervisors see it.
 pub(super) struct Machine {
@@ -93,6 +98,17 @@ impl Machine {
         };
         // The machine has a sender.
         let _ = self.states.subscribe().wait_for(|all| !all.iter().enumerate().any(is_pending)).await;
+        // An index disk may yet fail to open its log, and moving there would cost two rebuilds. A new one needs the data disks to join.
+        let is_old: Vec<bool> =
+            self.surveys.borrow().iter().map(|survey| survey.cluster().is_some()).collect();
+        let is_unproven = |(other, is_old): (&DiskStatus, &bool)| {
+            *is_old && other.is_index_disk && other.state == DiskState::Starting
+        };
+        let _ = timeout(
+            INDEX_DISK_START,
+            self.states.subscribe().wait_for(|all| !all.iter().zip(&is_old).any(is_unproven)),
+        )
+        .await;
         let mut chosen = None;
         self.assignment.send_modify(|assignment| chosen = assignment.choose(disk));
         let chosen = chosen.map(|(at, node)| IndexDisk { path: self.status(at).path, node });
@@ -154,7 +170,7 @@ impl Machine {
         let index_disks = &local[settings.disks.as_ref().map_or(disks, |it| it.data_disks().len())..];
         let founders = if index_disks.is_empty() { &local[..] } else { index_disks };
         if is_index_disk {
-            settings.cluster.roles = settings.cluster.roles_without(NodeRole::Storage);
+            settings.cluster.become_index_disk(index_disks.len());
         }
         settings.cluster.beginning = match (occasion, &self.settings.cluster.beginning) {
             (Occasion::FirstStart, _) if !founders.contains(&address) => Beginning::Join(founders.to_vec()),
