@@ -16,12 +16,11 @@ pub(super) async fn unsettled(reach: &Reach, scale: &Scale) -> Result<Option<Str
         return Ok(Some(format!("{} groups are wanted: {groups:?}", grouping.count)));
     }
     let is_active = |node: &NodeId| view.node(*node).is_some_and(|record| record.state == NodeState::Active);
-    let voters = view
-        .nodes()
-        .iter()
-        .filter(|(node, _)| is_active(node))
-        .count()
-        .min(view.settings().voters.get().into());
+    let superseded = esker_rpc::index_disks::superseded(view.nodes());
+    let eligible =
+        view.nodes().iter().filter(|(node, _)| is_active(node) && !superseded.contains(node)).count();
+    // Of four nodes, one has no vote.
+    let voters = (eligible - usize::from(eligible == 4)).min(view.settings().voters.get().into());
     let mut existing = groups.further.iter().filter(|(_, entry)| entry.phase != GroupPhase::Abandoned);
     let unsettled = existing.find(|(_, entry)| {
         let has_voters =

@@ -349,7 +349,7 @@ async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Optio
     let named = coded.values().flat_map(|stripe| &stripe.shards);
     let shards: BTreeSet<_> = named.map(|shard| (shard.node, shard.blob())).collect();
     let view = reach.views.refresh().await.map_err(|error| error.to_string())?;
-    for (node, _) in view.nodes().iter().filter(|(node, _)| view.present(*node).is_some()) {
+    for node in &view.storage_nodes() {
         let storage = reach.nodes.get(&view, *node).map_err(|error| error.to_string())?;
         let page = storage.list(None, None, BLOBS_MAX).await.map_err(|error| format!("{node}: {error}"))?;
         let wanted = |blob: BlobId| {

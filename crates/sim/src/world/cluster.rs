@@ -6,7 +6,7 @@ use super::machine::{Failure, Machine};
 use super::node;
 use super::operator;
 use super::plan::{Plan, Scale};
-use super::server::Server;
+use super::server::{INDEX_DISKS, IndexDisks, Server};
 use crate::invariants::MachineRows;
 use crate::mutants::Mutant;
 use crate::oracle::Oracle;
@@ -83,10 +83,7 @@ impl Cluster {
         mutant: Option<Mutant>,
         random: &SeededRandom,
     ) -> Cluster {
-        let mut machines: Vec<_> =
-            (0..scale.machines).map(|at| Machine::new(at, time.clone(), random.fork())).collect();
-        machines.chunks_mut(scale.features.disks_per_process).for_each(Server::combine);
-        let machines: Vec<_> = machines.into_iter().map(Arc::new).collect();
+        let machines = first_machines(&scale, &time, random);
         let watch = Arc::new(Watch::new(oracle.clone(), scale.features.hardship()));
         machines.iter().for_each(|machine| watch.add(machine.clone()));
         let founders: Vec<(NodeId, String)> =
@@ -114,6 +111,7 @@ impl Cluster {
             deliveries: Arc::new(Deliveries::new(seed)),
             vault: Vault::default(),
             large_upload: scale.features.large_upload.into(),
+            opened: tokio_util::sync::CancellationToken::new(),
         });
         let (go_on, goes_on) = watch::channel(true);
         let gateway = |number, clients| {
@@ -160,6 +158,7 @@ impl Cluster {
     pub fn open(&mut self) {
         let (orders, given) = mpsc::unbounded_channel();
         self.orders = Some(orders);
+        self.plan.opened.cancel();
         self.sim.client("operator", operator::run(given, self.steady.clone()));
         for (number, gateway) in self.gateways.iter().enumerate() {
             let gateway = gateway.clone();
@@ -279,7 +278,14 @@ impl Cluster {
     /// Whether every machine runs, and its node takes part.
     pub fn is_complete(&self) -> bool {
         let runs = |machine: &Machine| machine.process().is_some() || machine.control().is_some();
-        self.machines.iter().all(|machine| runs(machine) && self.takes_part(machine.node()))
+        self.given().all(|machine| runs(machine) && self.takes_part(machine.node()))
+    }
+
+    /// All machines but the index disks that will be adopted once there are clients.
+    fn given(&self) -> impl Iterator<Item = &Arc<Machine>> {
+        self.machines
+            .iter()
+            .filter(|it| it.index_disk != Some(IndexDisks::Adopted) || self.plan.opened.is_cancelled())
     }
 
     /// Whether no group has kept the time of a jump.
@@ -324,8 +330,7 @@ impl Cluster {
         !placements.is_empty()
             && placements.iter().all(|group| group.replicas.len() >= count)
             && self
-                .machines
-                .iter()
+                .given()
                 .all(|machine| voters(machine).map_or(machine.control().is_some(), |voters| voters >= count))
     }
 
@@ -427,4 +432,15 @@ fn network(seed: u64, scale: &Scale) -> Sim<'static> {
         .tcp_capacity(TCP_SEGMENTS)
         .simulation_duration(Duration::from_secs(24 * 3600))
         .build()
+}
+
+fn first_machines(scale: &Scale, time: &SimTime, random: &SeededRandom) -> Vec<Arc<Machine>> {
+    let index_disks = scale.features.index_disks;
+    let count = scale.machines + index_disks.map_or(0, |_| INDEX_DISKS);
+    let mut machines: Vec<_> = (0..count).map(|at| Machine::new(at, time.clone(), random.fork())).collect();
+    for machine in &mut machines[scale.machines..] {
+        machine.index_disk = index_disks;
+    }
+    machines.chunks_mut(scale.features.disks_per_process).for_each(Server::combine);
+    machines.into_iter().map(Arc::new).collect()
 }

@@ -3,7 +3,7 @@
 use super::clock::{SimClock, SimTime};
 use super::engine::SimEngine;
 use super::net::PORT;
-use super::server::Server;
+use super::server::{IndexDisks, Server};
 use super::traffic::Traffic;
 use crate::faults::Illness;
 use esker_env::{Disk as _, DiskSpace, Permissions, Random, SeededRandom, SimDisk, write_atomically};
@@ -37,6 +37,8 @@ pub struct Machine {
     pub traffic: Traffic,
     /// The process in which it is one of several disks; none if it has a process of its own.
     pub server: Option<Server>,
+    /// Set if it is an index disk of that process.
+    pub index_disk: Option<IndexDisks>,
     random: SeededRandom,
     beginning: Mutex<Beginning>,
     parts: Mutex<MachineState>,
@@ -90,6 +92,7 @@ impl Machine {
             clock,
             traffic,
             server: None,
+            index_disk: None,
             random,
             beginning: Mutex::new(Beginning::Alone),
             parts: Mutex::new(parts),
@@ -217,7 +220,7 @@ impl Machine {
     /// Another machine, with what a power cut would leave of this one.
     pub fn after_power_cut(&self, random: &SeededRandom) -> Machine {
         let mut copy = Machine::new(self.at, SimTime::default(), random.fork());
-        copy.clock = self.clock.clone();
+        (copy.clock, copy.index_disk) = (self.clock.clone(), self.index_disk);
         {
             let mut parts = copy.lock();
             (parts.disk, parts.engine, parts.node) = (self.disk(), self.engine(), self.node());

@@ -4,6 +4,7 @@ use super::coding::{Domain, Hardship, domain_of};
 use super::machine::Machine;
 use super::plan::Plan;
 use super::process;
+use super::server::{INDEX_DISKS, IndexDisks};
 use crate::faults::Stalls;
 use crate::mutants::{
     Careless, DeleteRefusedShards, Mutant, SkipReaders, StaleReads, SweepHeld, UncommittedStripes,
@@ -12,7 +13,9 @@ use crate::scenarios::expiry::DAY_SECONDS;
 use crate::scenarios::feed;
 use crate::watch::{Watched, Witness};
 use esker_cluster::background::BackgroundSettings;
+use esker_env::Random as _;
 use esker_jobs::JobSettings;
+use esker_kv::Engine as _;
 use esker_metadata::{MetadataHandle, Runtime};
 use esker_node::hooks::Hooks;
 use esker_node::settings::{Settings, UpgradeEnd};
@@ -39,6 +42,9 @@ pub const DISK_RESERVE_BYTES: u64 = 1 << 20;
 
 /// Runs a node until its machine stops. If the node ends by itself, its machine knows why.
 pub async fn run(machine: Arc<Machine>, plan: Arc<Plan>) -> turmoil::Result {
+    if plan.scale.features.index_disks.is_some() {
+        prepare_for_index_disks(&machine, &plan).await;
+    }
     let hooks = hooks(&machine, &plan);
     let settled_in = |cluster| plan.watch.looks_at_store(&machine, cluster);
     let report = |error| match error {
@@ -53,6 +59,21 @@ pub async fn run(machine: Arc<Machine>, plan: Arc<Plan>) -> turmoil::Result {
         Err(error) => report(error),
     }
     std::future::pending().await
+}
+
+/// Delays an index disk that is adopted. A data disk may have lost its blob index with another one.
+async fn prepare_for_index_disks(machine: &Machine, plan: &Plan) {
+    let (random, engine) = (machine.random(), machine.engine());
+    if machine.index_disk == Some(IndexDisks::Adopted) && !plan.opened.is_cancelled() {
+        plan.opened.cancelled().await;
+        tokio::time::sleep(Duration::from_millis(random.below(8_000))).await;
+    }
+    if machine.index_disk.is_none() && random.chance(1, 3) {
+        let names = engine.keyspaces().expect("no fault strikes the engine");
+        for name in names.iter().filter(|name| esker_node::blob_index::has_keyspace(name)) {
+            engine.drop_keyspace(name).expect("no fault strikes the engine");
+        }
+    }
 }
 
 /// How the seed changes a machine's node.
@@ -73,6 +94,9 @@ pub fn settings(machine: &Machine, plan: &Plan) -> Settings {
     };
     let (cluster, shared) = (&mut settings.cluster, format!("domain-{}", domain_of(machine.at)));
     cluster.roles = NodeRoles::new([NodeRole::Metadata, NodeRole::Storage]).expect("there are roles");
+    if machine.index_disk.is_some() {
+        cluster.become_index_disk(INDEX_DISKS);
+    }
     cluster.lost_after = None;
     match plan.scale.features.hardship() {
         Some(Hardship::Crowding(Domain::Zone)) => cluster.zone = shared,

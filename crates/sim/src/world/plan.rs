@@ -3,6 +3,7 @@
 use super::coding::{CROWDED_MACHINES, Coding, Hardship};
 use super::deal::{card, pick};
 use super::grouping::Grouping;
+use super::server::IndexDisks;
 use crate::clients;
 use crate::mutants::Mutant;
 use crate::rescue::{Rescue, Vault};
@@ -87,6 +88,8 @@ pub struct Features {
     pub small_disks: bool,
     /// So many of the first machines at a time are the `--disk`s of one process.
     pub disks_per_process: usize,
+    /// When a process that has all disks gets index disks; none if it never does.
+    pub index_disks: Option<IndexDisks>,
     /// How the store is saved, to be restored after the run; none if it is not.
     pub rescue: Option<Rescue>,
     /// How blobs are coded; none if they stay replicas.
@@ -134,6 +137,8 @@ impl Features {
                 1 if is_sound => 2,
                 _ => 1,
             },
+            index_disks: [None, Some(IndexDisks::Founders), Some(IndexDisks::Adopted)]
+                [card("index disks") % 3],
             rescue: match card("rescue") {
                 _ if mutant.is_some_and(|mutant| mutant != Mutant::ExpireRestored) => None,
                 0 | 1 => Some(Rescue::Salvage),
@@ -298,6 +303,7 @@ impl Scale {
         if matches!(scale.features.hardship(), Some(Hardship::Crowding(_) | Hardship::Silence(_))) {
             scale.features.disks_per_process = 1;
         }
+        scale.features.index_disks.take_if(|_| scale.features.disks_per_process != usize::MAX);
         if scale.features.disks_per_process > 1 {
             // `--disk` rules out `--hold-upgrade`.
             (scale.machines, scale.first_level) = (scale.machines.max(4), FormatLevel::NEWEST);
@@ -323,7 +329,7 @@ impl Scale {
             machines: pick(random, if coding.is_some() { &[1, 4, 4] } else { &[1, 3, 4] }),
             first_level: FormatLevel::NEWEST,
             is_restored: true,
-            features: Features { coding, disks_per_process: 1, ..self.features.clone() },
+            features: Features { coding, disks_per_process: 1, index_disks: None, ..self.features.clone() },
             ..self.clone()
         }
     }
@@ -368,6 +374,8 @@ pub struct Plan {
     pub vault: Vault,
     /// Whether the large upload is still to come.
     pub large_upload: AtomicBool,
+    /// Cancelled once there are clients.
+    pub opened: tokio_util::sync::CancellationToken,
 }
 
 impl Plan {

@@ -5,7 +5,7 @@
 
 use super::machine::Machine;
 use super::net::{PORT, SimConnect};
-use esker_node::settings::{Beginning, DiskNode, Settings};
+use esker_node::settings::{Beginning, DiskNode, Disks, Settings};
 use esker_rpc::transport::{Accepted, Connect, Plane, Switchboard};
 use futures::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -13,6 +13,18 @@ use std::ops::Range;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use turmoil::net::TcpListener;
+
+/// With fewer, the loss of one would stop the store.
+pub const INDEX_DISKS: usize = 3;
+
+/// When a process gets its index disks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IndexDisks {
+    /// At its first start.
+    Founders,
+    /// One after another, under load and faults.
+    Adopted,
+}
 
 /// What the nodes of one process share.
 #[derive(Clone, Debug)]
@@ -39,11 +51,16 @@ impl Server {
     pub fn adapt(&self, settings: &mut Settings, own: &Machine, all: &[Arc<Machine>]) {
         let (cluster, disks, address) = (&mut settings.cluster, &all[self.disks.clone()], own.address());
         let (local, seeds) = (disks.iter().map(|disk| disk.address()), cluster.seeds());
-        let siblings: Vec<String> = local.clone().filter(|other| *other != address).collect();
-        if disks.iter().any(|disk| disk.is_member()) {
+        let siblings: Vec<String> = local.filter(|other| *other != address).collect();
+        let founding = disks.iter().find_map(|disk| disk.index_disk).filter(|it| *it == IndexDisks::Founders);
+        let founders = disks.iter().filter(|disk| disk.index_disk == founding).map(|disk| disk.address());
+        let data_disks = disks.iter().filter(|disk| disk.index_disk.is_none());
+        settings.disks =
+            own.index_disk.map(|_| Disks::new(data_disks.map(|disk| disk.name.clone().into()).collect()));
+        if own.index_disk != founding || disks.iter().any(|disk| disk.is_member()) {
             cluster.beginning = Beginning::Join(siblings.clone());
         } else if !matches!(cluster.beginning, Beginning::Join(_)) {
-            let peers: BTreeSet<String> = local.chain(seeds.clone()).collect();
+            let peers: BTreeSet<String> = founders.chain(seeds.clone()).collect();
             cluster.beginning = Beginning::Peers(peers.into_iter().collect());
         }
         cluster.host = Some(self.name.clone());
