@@ -39,6 +39,8 @@ pub struct Node {
     data_dir: PathBuf,
     /// How many `--disk`s it has in that directory; with none, that is its `--data-dir`.
     disks: usize,
+    /// How many `--index-disk`s follow them.
+    index_disks: usize,
     shares_device: bool,
     /// None: the one under test.
     binary: Option<PathBuf>,
@@ -60,6 +62,7 @@ impl Node {
             ip,
             data_dir: root.join(name),
             disks: 0,
+            index_disks: 0,
             shares_device: true,
             binary: None,
             namespace: None,
@@ -133,6 +136,11 @@ impl Node {
         self.disks = disks;
     }
 
+    /// From its next start on, it has so many `--index-disk`s, which are numbered after its other disks.
+    pub fn set_index_disks(&mut self, index_disks: usize) {
+        self.index_disks = index_disks;
+    }
+
     /// From its next start on, it runs without `--allow-shared-device`.
     pub fn forbid_shared_device(&mut self) {
         self.shares_device = false;
@@ -153,7 +161,7 @@ impl Node {
     pub fn addresses(&self) -> Vec<String> {
         match self.disks {
             0 => vec![self.cluster_address()],
-            disks => (1..=disks).map(|disk| self.disk_address(disk)).collect(),
+            disks => (1..=disks + self.index_disks).map(|disk| self.disk_address(disk)).collect(),
         }
     }
 
@@ -218,6 +226,9 @@ impl Node {
                     .arg(pattern)
             }
         };
+        for disk in 1..=self.index_disks {
+            command.arg("--index-disk").arg(self.disk(self.disks + disk));
+        }
         for (flag, port) in [("--address", S3_PORT), ("--console-address", CONSOLE_PORT)] {
             command.arg(flag).arg(format!("{}:{port}", self.ip));
         }

@@ -19,6 +19,7 @@ mod forming;
 mod freezes;
 mod groups;
 mod health;
+mod index_disks;
 mod joining;
 mod lists;
 mod losses;

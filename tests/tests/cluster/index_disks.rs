@@ -1,0 +1,282 @@
+//! Which disks hold the index, with `--index-disk` and without.
+
+use super::disks::await_answering;
+use e2e::bucket::{Bucket, State};
+use e2e::cluster::{Cluster, Node, Options, PATIENCE};
+use e2e::program::{esker_aws, run};
+use e2e::server::scratch_dir;
+use e2e::wait::eventually;
+use e2e::{http, payload};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+/// Kept in the index, replicated, and coded.
+const SIZES: [usize; 3] = [1_000, 40_000, 600_000];
+
+type Versions = Vec<(String, Vec<u8>)>;
+
+fn server(data_disks: usize, index_disks: usize) -> Cluster {
+    let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(data_disks));
+    cluster.node_mut(0).set_index_disks(index_disks);
+    cluster.node_mut(0).start();
+    cluster.await_healthy();
+    cluster
+}
+
+async fn write(bucket: &Bucket) -> Versions {
+    let mut versions = Versions::new();
+    for (seed, size) in (0..24).zip(SIZES.into_iter().cycle()) {
+        let body = payload::bytes(seed, size);
+        versions.push((bucket.put_id("key", &body).await, body));
+    }
+    versions
+}
+
+async fn assert_readable(bucket: &Bucket, versions: &Versions) {
+    for (id, body) in versions {
+        assert!(bucket.get_version("key", id).await.as_ref() == Some(body), "version {id}");
+    }
+}
+
+/// All files below a directory, and when they were written.
+fn files(dir: &Path) -> BTreeMap<PathBuf, SystemTime> {
+    let mut found = BTreeMap::new();
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        match entry.metadata() {
+            Ok(file) if file.is_file() => drop(found.insert(entry.path(), file.modified().expect("a time"))),
+            _ => found.extend(files(&entry.path())),
+        }
+    }
+    found
+}
+
+fn disks_with(node: &Node, folder: &str) -> Vec<usize> {
+    (1..=node.addresses().len()).filter(|disk| !files(&node.disk(*disk).join(folder)).is_empty()).collect()
+}
+
+/// Awaits that so many disks of a lone server have a log, and that they are the voters.
+#[track_caller]
+fn await_holders(cluster: &Cluster, count: usize) -> Vec<usize> {
+    cluster.await_status(0, "only voters hold the index", PATIENCE, |status| {
+        let (holders, voters) = (disks_with(cluster.node(0), "wal"), status.voters(0));
+        let votes = |disk: &usize| {
+            status.active(&cluster.node(0).disk_address(*disk)).is_some_and(|it| voters.contains(&it.id))
+        };
+        match holders.len() == count && voters.len() == count && holders.iter().all(votes) {
+            true => Ok(holders),
+            false => Err(format!("{holders:?} have a log: {status}")),
+        }
+    })
+}
+
+#[track_caller]
+fn await_no_repairs(cluster: &Cluster) {
+    cluster.await_status(0, "no repair is pending", PATIENCE, |status| {
+        let is_done = status.healthy() && status.value()["groups"][0]["repairs"] == 0;
+        if is_done { Ok(()) } else { Err(status.to_string()) }
+    });
+}
+
+/// Awaits that these data disks run, and that none of them uses a lost index disk.
+#[track_caller]
+fn await_reindexed(cluster: &Cluster, disks: &[usize], lost: usize) {
+    let path = |disk: usize| cluster.node(0).disk(disk).display().to_string();
+    cluster.await_status(0, "the blob indexes have moved", PATIENCE, |status| {
+        let listed = status.value()["disks"].as_array().cloned().unwrap_or_default();
+        let runs = |disk: &usize| {
+            listed.iter().any(|it| {
+                it["path"] == path(*disk) && it["state"] == "running" && it["blob_index"] != path(lost)
+            })
+        };
+        if disks.iter().all(runs) { Ok(()) } else { Err(status.to_string()) }
+    });
+    await_answering(cluster, disks.iter().copied());
+}
+
+fn destroy(node: &Node, disk: usize) {
+    let aside = node.unmount(disk);
+    eventually("the disk is destroyed", PATIENCE, || {
+        fs::remove_dir_all(&aside).map_err(|error| error.to_string())
+    })
+    .expect("it is");
+}
+
+async fn survives(index_disk: usize, data_disks: [usize; 2]) {
+    let cluster = server(6, 3);
+    let (node, bucket) = (cluster.node(0), Bucket::create(cluster.node(0), State::Enabled).await);
+    assert_eq!(
+        [disks_with(node, "wal"), disks_with(node, "kv"), disks_with(node, "blob-indexes")],
+        [[7, 8, 9]; 3]
+    );
+    assert_eq!(disks_with(node, "segments"), [1, 2, 3, 4, 5, 6]);
+    let versions = write(&bucket).await;
+    cluster.await_erasure(0, "stripes at 4+2", |status| status["codes"][0]["code"] == "4+2");
+    await_no_repairs(&cluster);
+
+    let lost = [index_disk, data_disks[0], data_disks[1]];
+    lost.into_iter().for_each(|disk| destroy(node, disk));
+    lost.into_iter().for_each(|disk| drop(node.await_line(&format!("d{disk} has failed"), PATIENCE)));
+    await_reindexed(&cluster, &(1..=6).filter(|disk| !lost.contains(disk)).collect::<Vec<_>>(), index_disk);
+    cluster.await_served(&bucket.name).await;
+    assert_readable(&bucket, &versions).await;
+
+    let replaced = eventually("the index disk is replaced", PATIENCE, || {
+        let done = cluster.admin(0, &["disk", "replace", &node.disk_address(index_disk)]);
+        if done.code == Some(0) { Ok(()) } else { Err(done.stderr) }
+    });
+    replaced.expect("it is");
+    assert_eq!(await_holders(&cluster, 3), [7, 8, 9]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_version_outlives_an_index_disk_and_two_data_disks() {
+    survives(7, [2, 5]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: every_version_outlives_an_index_disk_and_two_data_disks tries one choice"]
+async fn every_version_outlives_any_index_disk_and_any_two_data_disks() {
+    for index_disk in 7..=9 {
+        for first in 1..=6 {
+            for second in first + 1..=6 {
+                survives(index_disk, [first, second]).await;
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_adopts_one_index_disk_and_then_three_without_moving_data() {
+    let mut cluster = server(4, 0);
+    cluster.set_groups(2);
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    let versions = write(&bucket).await;
+    await_no_repairs(&cluster);
+    for index_disks in [&[5][..], &[5, 6, 7]] {
+        let node = cluster.node_mut(0);
+        assert!(node.stop().success(), "{}", node.logs());
+        let before = files(&node.disk(1).join("segments")).pop_first().expect("a segment");
+        index_disks.iter().for_each(|disk| fs::create_dir_all(node.disk(*disk)).expect("a new disk"));
+        node.set_index_disks(index_disks.len());
+        node.start();
+        assert_eq!(await_holders(&cluster, index_disks.len()), index_disks);
+        cluster.await_healthy();
+        assert_readable(&bucket, &versions).await;
+        assert_eq!(files(&cluster.node(0).disk(1).join("segments")).pop_first(), Some(before));
+    }
+    assert_eq!(disks_with(cluster.node(0), "kv"), [5, 6, 7]);
+
+    let node = cluster.node_mut(0);
+    node.kill9();
+    for (data_disks, index_disks, because) in [
+        (4, 0, "none of these disks holds the index"),
+        (3, 3, "d4 is a data disk"),
+        (5, 2, "d5 is an index disk"),
+    ] {
+        node.set_disks(data_disks);
+        node.set_index_disks(index_disks);
+        let refusal = run(&mut node.command(&["server"])).failure();
+        assert!(refusal.contains(because), "{refusal}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_index_disks_a_disk_that_gave_up_the_index_takes_it_again_when_a_holder_fails() {
+    let mut cluster = server(5, 0);
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    let versions = write(&bucket).await;
+    let holders = await_holders(&cluster, 3);
+    await_no_repairs(&cluster);
+    for disk in &holders[..2] {
+        destroy(cluster.node(0), *disk);
+        await_holders(&cluster, 3);
+    }
+    cluster.node_mut(0).kill9();
+    cluster.node_mut(0).start();
+    await_answering(&cluster, await_holders(&cluster, 3).into_iter());
+    cluster.await_served(&bucket.name).await;
+    assert_readable(&bucket, &versions).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the other tests of this file show which disks have a log"]
+async fn small_puts_touch_only_the_holders_of_the_index_however_many_disks_there_are() {
+    const PUTS: u64 = 200;
+    for (data_disks, index_disks, copies) in [(6, 3, 3), (24, 3, 3), (6, 0, 5), (24, 0, 5)] {
+        let cluster = server(data_disks, index_disks);
+        let (node, bucket) = (cluster.node(0), Bucket::create(cluster.node(0), State::Enabled).await);
+        let holders = await_holders(&cluster, copies);
+        cluster.await_settled(0);
+        let others = || {
+            (1..=data_disks).filter(|disk| !holders.contains(disk)).flat_map(|disk| files(&node.disk(disk)))
+        };
+        let syncs = || {
+            ["wal", "storage"]
+                .map(|part| http::metric(node, &format!("esker_{part}_fsync_duration_seconds_count")))
+        };
+        // The first rounds may overlap with the last writes of the start.
+        for round in 1.. {
+            let (files_before, before) = (others().collect::<Vec<_>>(), syncs());
+            for number in 0..PUTS {
+                bucket.put(&number.to_string(), &payload::bytes(number, 4096)).await;
+            }
+            let (written, after) =
+                (others().filter(|file| !files_before.contains(file)).collect::<Vec<_>>(), syncs());
+            let (log, segments) = (after[0] - before[0], after[1] - before[1]);
+            println!("{data_disks} data disks, {index_disks} index disks: {log} syncs for {PUTS} PUTs");
+            if written.is_empty()
+                && segments == 0
+                && (PUTS..=copies as u64 * (PUTS + PUTS / 20)).contains(&log)
+            {
+                break;
+            }
+            assert!(round < 5, "{log} syncs of logs, {segments} of segments, and {written:?} were written");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: every_version_outlives_an_index_disk_and_two_data_disks loses one on a lone server"]
+async fn three_servers_with_one_index_disk_each_serve_all_data_disks_without_one_of_them() {
+    let mut cluster = Cluster::stopped(Options::nodes(3).node_per_disk(2)).expect("a cluster");
+    for index in 0..3 {
+        cluster.node_mut(index).set_index_disks(1);
+        cluster.node_mut(index).start();
+    }
+    cluster.await_healthy();
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    let mut versions = write(&bucket).await;
+    destroy(cluster.node(0), 3);
+    await_reindexed(&cluster, &[1, 2], 3);
+    cluster.await_served(&bucket.name).await;
+    versions.extend(write(&bucket).await);
+    cluster.admin(1, &["disk", "replace", &cluster.node(0).disk_address(3)]).success();
+    cluster.await_settled(0);
+    cluster.node_mut(0).restart();
+    cluster.await_healthy();
+    assert_eq!(disks_with(cluster.node(0), "kv"), [3]);
+    cluster.node_mut(1).kill9();
+    cluster.await_served(&bucket.name).await;
+    assert_readable(&bucket, &versions).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: a restored server adopts its index disks like any other"]
+async fn a_backup_is_restored_to_a_server_with_index_disks() {
+    let (mut cluster, backup) = (server(3, 2), scratch_dir());
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    let versions = write(&bucket).await;
+    let node = cluster.node_mut(0);
+    let (repository, key) =
+        (backup.path().to_string_lossy(), node.disk(4).with_extension("unmounted").join("identity.key"));
+    esker_aws(node, &["backup", &repository]).success();
+    node.kill9();
+    (1..=5).for_each(|disk| drop(node.unmount(disk)));
+    run(&mut node.command(&["restore", &repository, "--identity-key", &key.to_string_lossy()])).success();
+    node.start();
+    assert_eq!(await_holders(&cluster, 2), [4, 5]);
+    cluster.await_healthy();
+    assert_readable(&bucket, &versions).await;
+}
