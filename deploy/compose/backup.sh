@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Copies the data of this Compose project's nodes to a folder, or back. All nodes are stopped for it.
 #
-#   ./backup.sh save DIR        one archive for each data directory of each node; then the nodes start again
+#   ./backup.sh save DIR        one archive for each data or index directory; then the nodes start again
 #   ./backup.sh restore DIR     into new, empty volumes; then the nodes start
 #
 # It ends with an error, and says why, unless everything was copied.
@@ -28,7 +28,7 @@ directories() {
     for id in $(compose ps -a -q); do
         service=$(docker inspect --format '{{index .Config.Labels "com.docker.compose.service"}}' "$id")
         for dir in $(docker inspect --format '{{range .Mounts}}{{println .Destination}}{{end}}' "$id"); do
-            case $dir in /data*) echo "$id $dir $service${dir//\//-}.tar" ;; esac
+            case $dir in /data* | /index*) echo "$id $dir $service${dir//\//-}.tar" ;; esac
         done
     done
 }

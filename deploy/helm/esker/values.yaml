@@ -47,8 +47,14 @@ storage:
   # false: a pod is one node (--data-dir), which is lost with its first volume.
   nodePerDisk: false
   size: 100Gi
-  # By default the cluster's own choice. Use SSDs: a write waits until it is on disk.
+  # By default the cluster's own choice. Use SSDs, here or for the index: a write waits until it is on disk.
   className: ""
+  # Up to three more volumes of each pod for log and index (--index-disk), so that those above hold only data. Needs nodePerDisk.
+  # docs/hardware.md says how many, and how large.
+  index:
+    disks: 0
+    size: 100Gi
+    className: ""
 
 tls:
   # A Secret with tls.crt and tls.key, as cert-manager makes it. S3 then speaks HTTPS only.

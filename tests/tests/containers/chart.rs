@@ -112,6 +112,34 @@ fn volumes_are_data_directories_of_one_node_unless_each_is_to_be_a_node() {
 }
 
 #[test]
+fn index_volumes_have_their_own_class_and_size_and_go_with_a_pod_that_is_removed() {
+    let chart = Chart::new("esker").values(&deploy("helm/esker/ci/index-disks-values.yaml"));
+    let manifests = chart.set(&["shrinkTo=3"]).render();
+    let set = &manifests.set()["spec"];
+    let node = &set["template"]["spec"]["containers"][0];
+    let env = node["env"].as_array().expect("a list");
+    for (name, value) in [("ESKER_DISK", "/data,/data-2"), ("ESKER_INDEX_DISK", "/index,/index-2")] {
+        assert!(env.contains(&json!({ "name": name, "value": value })), "{env:?}");
+    }
+    assert_eq!(names(&node["volumeMounts"]), ["data", "data-2", "index", "index-2"]);
+    for (at, name, class, size) in [(1, "data-2", "local-hdd", "16Ti"), (3, "index-2", "local-ssd", "200Gi")]
+    {
+        let claim = &set["volumeClaimTemplates"][at];
+        assert_eq!(claim["metadata"]["name"], name);
+        assert_eq!(claim["spec"]["storageClassName"], class);
+        assert_eq!(claim["spec"]["resources"]["requests"]["storage"], size);
+    }
+    assert!(manifests.get("Job", "esker-shrink").to_string().contains("--claim=index-2"));
+    assert!(manifests.get("Role", "esker-shrink").to_string().contains("\"index-2-esker-3\""));
+}
+
+#[test]
+fn the_values_of_a_chart_without_index_volumes_still_render() {
+    let rendered = |values: &[&str]| Chart::new("esker").set(values).template(&[]).success();
+    assert_eq!(rendered(&["storage.index=null"]), rendered(&[]));
+}
+
+#[test]
 fn ports_probes_and_scrapes_follow_the_addresses_in_the_settings() {
     let values = [
         "settings.address=0.0.0.0:8000",
@@ -231,6 +259,9 @@ fn values_that_can_not_work_are_refused_with_the_reason() {
         (&["settings.peers=a:1"], "invalid propertyName 'peers'"),
         (&["settings.disk=/data"], "invalid propertyName 'disk'"),
         (&["storage.disks=0"], "minimum"),
+        (&["settings.index_disk=/index"], "invalid propertyName 'index_disk'"),
+        (&["storage.index.disks=1"], "needs storage.nodePerDisk"),
+        (&["storage.index.disks=4", "storage.nodePerDisk=true"], "maximum"),
         (&["settings.metrics_address=127.0.0.1:9002"], "can't probe a loopback address"),
         (&["backup.keep=0"], "minimum"),
         (&["backup.bucket=/data"], "does not match pattern"),

@@ -19,11 +19,11 @@ kill $!
 wait $!
 find /var/lib/esker -mindepth 1 -delete
 serve 2>&1 | grep 'says that this server has a store'
-install -d -o esker /mnt/d1 /mnt/d2 /mnt/d3 /mnt/d4
-sed -i -E 's/^data_dir = .*/allow_shared_device = true/; s/^#(disk|erasure) = /\\1 = /' /etc/esker/esker.toml
+install -d -o esker /mnt/d1 /mnt/d2 /mnt/d3 /mnt/d4 /mnt/ssd1 /mnt/ssd2 /mnt/ssd3
+sed -i -E 's/^data_dir = .*/allow_shared_device = true/; s/^#(disk|index_disk|spin_down|erasure) = /\\1 = /' /etc/esker/esker.toml
 runuser -u esker -- esker server --config /etc/esker/esker.toml &
 timeout 60 sh -c 'until esker health --address 127.0.0.1:9001; do sleep 0.2; done'
-ls /mnt/d*/esker.marker
+ls /mnt/d*/esker.marker /mnt/ssd3/esker.marker
 test -s /usr/share/man/man1/esker-server.1.gz
 grep -q -- --peers /usr/share/bash-completion/completions/esker
 rm /etc/esker/esker.toml

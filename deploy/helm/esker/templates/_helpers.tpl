@@ -50,6 +50,11 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 data{{ range $disk := untilStep 2 (int (add1 .Values.storage.disks)) 1 }},data-{{ $disk }}{{ end }}
 {{- end -}}
 
+{{/* The same for index volumes: index, index-2, index-3. With --reuse-values from an older chart, storage.index is missing. */}}
+{{- define "esker.indexDisks" -}}
+{{ slice (list "index" "index-2" "index-3") 0 (int (.Values.storage.index).disks) | join "," }}
+{{- end -}}
+
 {{/* The scheme of S3. */}}
 {{- define "esker.scheme" -}}
 {{ empty .Values.tls.secret | ternary "http" "https" }}

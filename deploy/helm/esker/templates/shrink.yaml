@@ -5,7 +5,8 @@ no node would go. A rollback runs the job of the revision that it returns to, wi
 shrinkTo. So rollbacks have a job of their own, which only checks.
 */}}
 {{- $name := include "esker.name" . }}
-{{- $disks := splitList "," (include "esker.disks" .) }}
+{{- $indexDisks := splitList "," (include "esker.indexDisks" .) | compact }}
+{{- $disks := concat (splitList "," (include "esker.disks" .)) $indexDisks }}
 {{- $claims := list }}
 {{- range $ordinal := untilStep (int .Values.nodes) 64 1 }}
 {{- range $disks }}

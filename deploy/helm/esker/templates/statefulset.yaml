@@ -6,6 +6,10 @@
 {{- end }}
 {{- $name := include "esker.name" . }}
 {{- $disks := splitList "," (include "esker.disks" .) }}
+{{- $indexDisks := splitList "," (include "esker.indexDisks" .) | compact }}
+{{- if and $indexDisks (not .Values.storage.nodePerDisk) }}
+{{- fail "storage.index.disks needs storage.nodePerDisk=true" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -79,6 +83,10 @@ spec:
                   fieldPath: spec.nodeName
             - name: {{ empty .Values.storage.nodePerDisk | ternary "ESKER_DATA_DIR" "ESKER_DISK" }}
               value: {{ range $index, $disk := $disks }}{{ if $index }},{{ end }}/{{ $disk }}{{ end }}
+            {{- with $indexDisks }}
+            - name: ESKER_INDEX_DISK
+              value: /{{ join ",/" . }}
+            {{- end }}
             {{- include "esker.secretEnv" (list . "ESKER_CLUSTER_SECRET" "cluster-secret") | nindent 12 }}
             {{- include "esker.secretEnv" (list . "ESKER_ROOT_ACCESS_KEY" "root-access-key") | nindent 12 }}
             {{- include "esker.secretEnv" (list . "ESKER_ROOT_SECRET_KEY" "root-secret-key") | nindent 12 }}
@@ -168,7 +176,7 @@ spec:
             {{- toYaml . | nindent 12 }}
           {{- end }}
           volumeMounts:
-            {{- range $disks }}
+            {{- range concat $disks $indexDisks }}
             - name: {{ . }}
               mountPath: /{{ . }}
             {{- end }}
@@ -232,7 +240,8 @@ spec:
     whenDeleted: Retain
     whenScaled: Retain
   volumeClaimTemplates:
-    {{- range $disks }}
+    {{- range concat $disks $indexDisks }}
+    {{- $storage := has . $indexDisks | ternary $.Values.storage.index $.Values.storage }}
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
@@ -241,10 +250,10 @@ spec:
           {{- include "esker.selector" $ | nindent 10 }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with $.Values.storage.className }}
+        {{- with $storage.className }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
           requests:
-            storage: {{ $.Values.storage.size }}
+            storage: {{ required "storage.size or storage.index.size is missing" $storage.size }}
     {{- end }}
