@@ -67,8 +67,12 @@ fn walk(walk: &Walk, stripes_now: u64) -> String {
         (true, _) => "a check is running".to_owned(),
         (false, age) => format!("checked {} ago", span(age.unwrap_or(0))),
     };
+    let (damaged, lost) = match walk.accepted_losses {
+        0 => (*damaged, format!("{unreadable} lost")),
+        accepted => (damaged + accepted, format!("{} lost ({accepted} accepted)", unreadable + accepted)),
+    };
     let counts = format!(
-        "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unavailable} unreachable, {unreadable} lost, {misplaced} misplaced"
+        "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unavailable} unreachable, {lost}, {misplaced} misplaced"
     );
     match walk.outdated {
         true => format!("not known until they are checked again; the last check found {counts}"),
@@ -172,6 +176,12 @@ pub(super) fn plan(plan: &Plan) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn stripes_stay_lost_after_that_was_accepted() {
+        let text = walk(&Walk { stripes: 10, accepted_losses: 10, ..Walk::default() }, 10);
+        assert!(text.starts_with("10 of 10 damaged") && text.contains("10 lost (10 accepted)"), "{text}");
+    }
 
     #[test]
     fn stripes_that_are_newer_than_the_last_check_are_not_counted_as_intact() {

@@ -83,8 +83,10 @@ pub struct Walk {
     pub without_spare: u64,
     /// Those that can't be read until nodes or disks return.
     pub unavailable: u64,
-    /// Those that are lost.
+    /// Those that are lost, without accepted losses.
     pub unreadable: u64,
+    /// Those whose loss an operator has accepted. They don't count as damaged.
+    pub accepted_losses: u64,
     /// Those with too many shards on one machine or in one zone.
     pub misplaced: u64,
     /// Whether nodes were added, removed or relabelled since these were counted.
@@ -101,9 +103,9 @@ pub struct Walk {
 pub struct NodeShards {
     pub id: String,
     pub address: String,
-    /// `active`, `draining` or `lost`.
+    /// `active`, `draining`, `lost` or `removed`.
     pub state: String,
-    /// Whether it has stopped answering.
+    /// Whether it has stopped answering, and was not given up.
     pub silent: bool,
     pub shards: u64,
     pub shard_bytes: u64,

@@ -28,9 +28,15 @@ impl Holder<'_> {
         name_of(&self.node.id, &self.node.address)
     }
 
-    /// From its first missed ping.
+    fn is_given_up(&self) -> bool {
+        matches!(self.node.state.as_str(), "lost" | "removed")
+    }
+
+    /// From its first missed ping, until it is given up.
     fn is_silent(&self) -> bool {
-        self.node.reachable == Some(false) || self.node.silent_seconds.is_some_and(|silent| silent > 0.0)
+        !self.is_given_up()
+            && (self.node.reachable == Some(false)
+                || self.node.silent_seconds.is_some_and(|silent| silent > 0.0))
     }
 
     fn is_full(&self) -> bool {
@@ -61,12 +67,17 @@ pub(in crate::control) fn status(
     now: Timestamp,
 ) -> Erasure {
     let settings = view.erasure().settings;
-    let holders = holders(view, rows, nodes);
+    let mut holders = holders(view, rows, nodes);
     let walk = report(rows, ReportSource::Walk).map(WalkReport::from_record);
     let run = (settings.run_at != Timestamp(0)).then(|| run(view, &holders, walk.unwrap_or_default()));
     let is_limited = blocked(view).is_none() && run.as_ref().is_none_or(|run| run.finished);
+    // The shards of lost stripes stay listed for ever.
+    let given_up: u64 =
+        holders.iter().filter(|holder| holder.is_given_up()).map(|holder| holder.shards.count).sum();
+    let awaits_rebuild = given_up > walk.map_or(0, |walk| walk.abandoned_shards);
     let has_unseen_loss = |holder: &Holder<'_>| {
-        holder.is_silent() && holder.shards.count > 0 && walk.is_some_and(|it| it.damaged == 0)
+        let is_missed = holder.is_silent() || holder.is_given_up() && awaits_rebuild;
+        is_missed && holder.shards.count > 0 && walk.is_some_and(|it| it.damaged == 0)
     };
     let outdated = !rows.codes.is_empty()
         && (current_report(view, rows, liveness).is_none() || holders.iter().any(has_unseen_loss));
@@ -89,6 +100,7 @@ pub(in crate::control) fn status(
     if status.code.is_some() {
         status.backlog.unknown_nodes = holders.iter().filter(is_unknown).count() as u64;
     }
+    holders.retain(|holder| awaits_rebuild || !holder.is_given_up());
     status.caveats = caveats(&status, &holders);
     status
 }
@@ -194,6 +206,7 @@ fn shown_walk(view: &ClusterView, walk: WalkReport, now: Timestamp) -> Walk {
         without_spare,
         unavailable,
         unreadable,
+        accepted_losses: walk.accepted_losses,
         misplaced,
         nodes_changed: walk.nodes_digest != view.nodes_digest() || walk.surveyed_at < walk.nodes_changed_at,
         outdated: false,
@@ -410,6 +423,25 @@ mod tests {
             status(&view, &rows, &nodes, &liveness, RUN_AT).walk.unwrap().outdated
         };
         assert!(is_outdated(true) && !is_outdated(false));
+    }
+
+    #[test]
+    fn accepted_losses_are_counted_and_their_nodes_are_neither_silent_nor_awaited() {
+        let (view, mut nodes) = cluster(&THREE, settings("2+1"));
+        (nodes[2].state, nodes[2].reachable) = ("removed".to_owned(), Some(false));
+        let found = |abandoned_shards| {
+            let rows = |walk| ErasureStatus {
+                nodes: vec![(NodeId(2), Tally { count: 4, bytes: 1 })],
+                ..rows(&[], walk)
+            };
+            let counted_digest = esker_cluster::stripe::health_digest(&view, &rows(None), &|_| None);
+            let walk =
+                WalkReport { counted_digest, abandoned_shards, accepted_losses: 3, ..WalkReport::default() };
+            let found = status(&view, &rows(Some(walk)), &nodes, &|_| None, RUN_AT);
+            let walk = found.walk.unwrap();
+            (walk.accepted_losses, walk.outdated, found.nodes[2].silent)
+        };
+        assert_eq!([found(4), found(3)], [(3, false, false), (3, true, false)]);
     }
 
     #[test]
