@@ -32,6 +32,10 @@ pub enum Error {
     Denied { endpoint: String, why: String },
     #[error("there is no node {0:?}; esker admin node list shows all")]
     NoSuchNode(String),
+    #[error("the store needs attention")]
+    Unhealthy,
+    #[error("the store is healthy, but has warnings")]
+    Warnings,
     #[error("{error}\n{hint}")]
     WithHint { error: Box<Error>, hint: String },
 }
@@ -45,6 +49,8 @@ impl Error {
             Error::Unreachable { .. } | Error::WrongPort(_) => 3,
             Error::Denied { .. } => 4,
             Error::NoSuchNode(_) => 5,
+            Error::Unhealthy => 6,
+            Error::Warnings => 7,
             Error::WithHint { error, .. } => return error.exit_code(),
         })
     }

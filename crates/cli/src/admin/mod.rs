@@ -74,7 +74,7 @@ by AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profil
 may do everything; a user needs the permission of the same name, such as esker:DrainNode.
 
 Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer, 4 wrong secret or cluster,
-5 no such node.
+5 no such node. With status --check: 6 problems, 7 only warnings.
 
 Examples:
   esker admin status                       (a node on its own)
@@ -85,7 +85,13 @@ Examples:
 #[derive(Subcommand)]
 enum Command {
     /// Shows the cluster's state: nodes, groups, data, and what needs attention
-    Status(Shown),
+    Status {
+        #[command(flatten)]
+        shown: Shown,
+        /// Exits with 6 if anything needs attention, and with 7 if there are only warnings
+        #[arg(long)]
+        check: bool,
+    },
     /// Lists, adds, drains, removes and replaces nodes
     #[command(subcommand)]
     Node(NodeCommand),
@@ -291,13 +297,18 @@ async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
 
 async fn carry_out(session: &Session, command: Command) -> Result<Report, Error> {
     match command {
-        Command::Status(shown) => {
+        Command::Status { shown, check } => {
             let mut status = session.status().await?;
             let has_quorum = status.groups.iter().all(|group| group.quorum);
             if let Some(gateway) = session.gateway.as_ref().filter(|_| has_quorum) {
                 status.warnings.extend(deliveries::warnings(gateway).await);
             }
-            Ok(show(&status, shown, table::status))
+            let report = show(&status, shown, table::status);
+            Ok(match check {
+                true if !status.healthy => report.failing(Error::Unhealthy),
+                true if !status.warnings.is_empty() => report.failing(Error::Warnings),
+                _ => report,
+            })
         }
         Command::Node(command) => change_nodes(session, command).await,
         Command::Disk(command) => disks::run(session, command).await,
