@@ -164,6 +164,27 @@ groups:
         annotations:
           summary: "The disk {{ $labels.disk }} of {{ $labels.instance }} will be full within a day"
           description: "As the last six hours went on."
+      - alert: EskerStoreFillsUp
+        expr: min by (job) (floor(esker_cluster_room_bytes / (esker_cluster_daily_growth_bytes > 0))) < 30
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} will be full in {{ $value }} days"
+          description: "That is at its mean growth of the last week. Add disks or delete data; `esker admin status` has the figures."
+      - alert: EskerRebuildRoomShort
+        expr: max by (job) (esker_cluster_rebuild_room_short) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} is running out of room for rebuilds"
+          description: "Data that loses a disk or a machine would stay without its full redundancy, now or with 10 % more data. Add disks or delete data."
+      - alert: EskerIndexDiskNearlyFull
+        expr: esker_metadata_disk_used_ratio > 0.85
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "An index disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
+          description: "All uploads need room in the index. Enlarge or replace the disk, or delete small objects and old versions."
       - alert: EskerJournalsPileUp
         expr: esker_kv_waiting_journals > 8
         for: 15m

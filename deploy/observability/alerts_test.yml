@@ -507,6 +507,55 @@ tests:
             exp_annotations:
               summary: "The disk /srv/1 of a:9001 will be full within a day"
               description: "As the last six hours went on."
+  - name: "EskerStoreFillsUp: the growth doubles, and only the leader reports it"
+    interval: 1m
+    input_series:
+      - {series: 'esker_cluster_room_bytes{job="esker", instance="a:9001"}', values: "4100x200"}
+      - {series: 'esker_cluster_daily_growth_bytes{job="esker", instance="a:9001"}', values: "100x90 200x110"}
+      - {series: 'esker_cluster_room_bytes{job="esker", instance="b:9001"}', values: "0x200"}
+      - {series: 'esker_cluster_daily_growth_bytes{job="esker", instance="b:9001"}', values: "0x200"}
+    alert_rule_test:
+      - eval_time: 140m
+        alertname: EskerStoreFillsUp
+        exp_alerts: []
+      - eval_time: 160m
+        alertname: EskerStoreFillsUp
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "esker will be full in 20 days"
+              description: "That is at its mean growth of the last week. Add disks or delete data; `esker admin status` has the figures."
+  - name: "EskerRebuildRoomShort: the room gets short after an hour"
+    interval: 1m
+    input_series:
+      - {series: 'esker_cluster_rebuild_room_short{job="esker", instance="a:9001"}', values: "0x60 1x60"}
+      - {series: 'esker_cluster_rebuild_room_short{job="esker", instance="b:9001"}', values: "0x120"}
+    alert_rule_test:
+      - eval_time: 80m
+        alertname: EskerRebuildRoomShort
+        exp_alerts: []
+      - eval_time: 100m
+        alertname: EskerRebuildRoomShort
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "esker is running out of room for rebuilds"
+              description: "Data that loses a disk or a machine would stay without its full redundancy, now or with 10 % more data. Add disks or delete data."
+  - name: "EskerIndexDiskNearlyFull: a disk passes the threshold"
+    interval: 1m
+    input_series:
+      - {series: 'esker_metadata_disk_used_ratio{job="esker", instance="a:9001"}', values: "0.8x20 0.9x20"}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: EskerIndexDiskNearlyFull
+        exp_alerts: []
+      - eval_time: 35m
+        alertname: EskerIndexDiskNearlyFull
+        exp_alerts:
+          - exp_labels: {job: esker, instance: "a:9001", severity: warning}
+            exp_annotations:
+              summary: "An index disk of a:9001 is 90% full"
+              description: "All uploads need room in the index. Enlarge or replace the disk, or delete small objects and old versions."
   - name: "EskerJournalsPileUp: one node's journals stay for good, and another's for ten minutes"
     interval: 15s
     input_series:

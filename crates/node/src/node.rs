@@ -3,7 +3,7 @@
 use crate::admission::{end_upgrade, take_in};
 use crate::background::{self, BackgroundWork};
 use crate::backup_service::BackupService;
-use crate::control::{Member, Report, Rivals, Sources, level, name_of};
+use crate::control::{Member, Report, Rivals, Sources, SpaceWatch, level, name_of};
 use crate::damaged_index;
 use crate::first_code;
 use crate::forming::Settled;
@@ -239,6 +239,7 @@ impl Node {
             census: census.clone(),
             clock: access.clock.clone(),
             address_book: unjoined_node.address_book.clone(),
+            space: SpaceWatch::new(world, unjoined_node.dir.path(), settings.free_space()),
         });
         let proposals = registrar.proposals.clone();
         let claims = unjoined_node.network.identity().cluster.claims().clone();
@@ -270,6 +271,7 @@ impl Node {
             plain_calls: unjoined_node.plain_calls.clone(),
         });
         access.go_on(unjoined_node.control.clone().watch_disks());
+        access.go_on(unjoined_node.control.clone().watch_space());
         access.go_on(unjoined_node.control.clone().call_roll(unjoined_node.dial.clone()));
         Ok(Node {
             load: access.load(world),

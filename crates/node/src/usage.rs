@@ -106,6 +106,20 @@ async fn read(metadata: &dyn Metadata) -> Option<Vec<(BucketName, UsageReport)>>
     Some(lists.next()??.into_iter().chain(lists.flatten().flatten()).collect())
 }
 
+/// The size of everything in all buckets; none unless every group answers and has finished counting.
+pub(crate) async fn total_bytes(metadata: &dyn Metadata) -> Option<u64> {
+    if metadata.level(GroupId::DIRECTORY) < FormatLevel::Three {
+        return None;
+    }
+    let mut total = 0_u64;
+    for group in timeout(TIME_MAX, metadata.groups()).await.ok()?.ok()?.open() {
+        for (_, report) in timeout(TIME_MAX, read_group(metadata, group)).await.ok()?? {
+            total = total.saturating_add(report.is_complete.then(|| report.total.bytes())?);
+        }
+    }
+    Some(total)
+}
+
 async fn read_group(metadata: &dyn Metadata, group: GroupId) -> Option<Vec<(BucketName, UsageReport)>> {
     let (mut buckets, mut after): (Vec<(BucketName, UsageReport)>, Option<BucketId>) = (Vec::new(), None);
     loop {

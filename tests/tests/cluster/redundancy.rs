@@ -3,6 +3,7 @@
 use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Options, PATIENCE, Status};
 use serde_json::{Value, json};
+use std::time::UNIX_EPOCH;
 
 /// Awaits the copies, and the disks and hosts that may fail without an outage and without data loss.
 #[track_caller]
@@ -28,6 +29,7 @@ async fn three_nodes_lose_a_copy_with_each_node_that_falls_silent() {
     let whole = await_redundancy(&cluster, 3, Some([1, 1]), Some([2, 2]));
     let whole = whole.value();
     assert_eq!(whole["warnings"], json!([]));
+    cluster.admin(0, &["status", "--check"]).success();
     let free = |node: usize| whole["nodes"][node]["disk"]["free_bytes"].as_u64().expect("a size");
     let least_free = free(0).min(free(1)).min(free(2));
     assert_eq!(whole["redundancy"]["usable_bytes"], least_free / 128 * 128, "not the sum of the three");
@@ -48,6 +50,8 @@ async fn three_nodes_lose_a_copy_with_each_node_that_falls_silent() {
     cluster.node_mut(1).kill9();
     // Without a quorum nobody can confirm that the survivor has every write.
     await_redundancy(&cluster, 0, None, None);
+    let checked = cluster.admin(0, &["status", "--check"]);
+    assert!(checked.code == Some(6) && checked.stdout.contains("needs attention"), "{checked:?}");
     [1, 2].into_iter().for_each(|node| cluster.node_mut(node).start());
     await_redundancy(&cluster, 3, Some([1, 1]), Some([2, 2]));
 }
@@ -89,4 +93,23 @@ fn a_dead_leader_that_stored_no_data_is_reported_by_its_successor() {
         let is_named = status.problems().iter().any(|problem| problem.contains(&silent));
         is_named.then_some(()).ok_or_else(|| status.to_string())
     });
+}
+
+#[test]
+fn the_growth_from_before_a_restart_gives_a_forecast_a_warning_and_a_gauge() {
+    const DAILY_BYTES: u64 = 1 << 50;
+    let mut cluster = Cluster::machine(1);
+    cluster.node_mut(0).stop();
+    let sample = |day: u64| json!({"seconds": day * 86_400, "stored_bytes": day * DAILY_BYTES, "used_bytes": day * DAILY_BYTES});
+    let history = json!({"unix_seconds": UNIX_EPOCH.elapsed().expect("a clock").as_secs(), "samples": [sample(0), sample(2)]});
+    std::fs::write(cluster.node(0).disk(0).join("growth"), history.to_string()).expect("a directory");
+    cluster.node_mut(0).start();
+    cluster.await_status(0, "the forecast is a warning", PATIENCE, |_| {
+        let checked = cluster.admin(0, &["status", "--check"]);
+        let is_shown = checked
+            .stdout
+            .contains("forecast  full in less than a day, at the 1.0 PiB a day of the last 2 days");
+        if is_shown && checked.code == Some(7) { Ok(()) } else { Err(format!("{checked:?}")) }
+    });
+    assert_eq!(e2e::http::metric(cluster.node(0), "esker_cluster_daily_growth_bytes"), DAILY_BYTES);
 }

@@ -6,7 +6,7 @@ use crate::Error;
 use crate::format::{align_right, bytes, table};
 use crate::report::Report;
 use clap::Subcommand;
-use esker_client::api::cluster::status::{ServerDisk, ServerDiskState, Status};
+use esker_client::api::cluster::status::{Redundancy, ServerDisk, ServerDiskState, Status};
 use esker_rpc::{AdminRequest, ControlError, DataLoss, DisksRequest};
 use serde_json::json;
 
@@ -41,7 +41,10 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
                 ([], []) => NO_TOPOLOGY.to_owned(),
                 ([], _) => NO_DISKS.to_owned(),
                 (_, []) => format!("{}\n{NO_TOPOLOGY}", list(&status)),
-                _ => list(&status),
+                _ => {
+                    let details = status.redundancy.iter().flat_map(Redundancy::details);
+                    details.fold(list(&status), |text, line| text + "\nmay fail " + &line)
+                }
             };
             Ok(Report::indented(text + "\n", &json!({ "disks": status.disks })))
         }
@@ -81,8 +84,8 @@ async fn replace(session: &Session, disk: &ServerDisk, loss: DataLoss) -> Result
     let disks: Vec<ServerDisk> = read(&session.endpoint, reply)?;
     let disk = find(&disks, address)?;
     let progress = if disk.state == ServerDiskState::Running { "in use" } else { disk.state.name() };
-    let text =
-        format!("disk {address} is {progress}; esker admin status shows when it has its share of the data\n");
+    let awaited = if disk.is_index_disk { "the index" } else { "its share of the data" };
+    let text = format!("disk {address} is {progress}; esker admin status shows when it has {awaited}\n");
     Ok(Report::indented(text, disk))
 }
 
@@ -111,7 +114,11 @@ fn find<'a>(disks: &'a [ServerDisk], name: &str) -> Result<&'a ServerDisk, Error
 pub(super) fn list(status: &Status) -> String {
     let mut header = vec!["DISK", "STATE", "NODE", "VOTES", "GROUPS"];
     let has_shards = may_have_shards(status);
-    header.extend(has_shards.then_some("SHARDS").into_iter().chain(["DATA", "FREE", "REASON"]));
+    header.extend(has_shards.then_some("SHARDS").into_iter().chain(["DATA", "FREE"]));
+    let (numbers, has_index_disks) = (4..header.len(), status.disks.iter().any(|disk| disk.is_index_disk));
+    header.extend(
+        ["KIND", "DEVICES"].into_iter().chain(has_index_disks.then_some("BLOB INDEX")).chain(["REASON"]),
+    );
     let mut table = table(&header);
     for disk in &status.disks {
         let node = status.node_of(disk);
@@ -127,14 +134,20 @@ pub(super) fn list(status: &Status) -> String {
             or_dash(node.map(|node| node.placement_groups.to_string())),
         ];
         row.extend(has_shards.then(|| or_dash(node.map(|node| shards(status, node)))));
+        let index_space = node.and_then(|node| node.index_space);
+        let free_bytes = usage.map(|usage| usage.free_bytes).or(index_space.map(|space| space.free_bytes));
         row.extend([
             or_dash(usage.map(|usage| bytes(usage.live_bytes))),
-            or_dash(usage.map(|usage| bytes(usage.free_bytes))),
-            disk.reason.clone(),
+            or_dash(free_bytes.map(bytes)),
+            status.kind_of(disk).to_owned(),
+            if disk.devices.is_empty() { "unknown".to_owned() } else { disk.devices.join(",") },
         ]);
+        let own_index = (is_running && !disk.is_index_disk).then(|| "itself".to_owned());
+        row.extend(has_index_disks.then(|| or_dash(disk.blob_index.clone().or(own_index))));
+        row.push(disk.reason.clone());
         table.add_row(row);
     }
-    align_right(&mut table, &Vec::from_iter(4..header.len() - 1));
+    align_right(&mut table, &Vec::from_iter(numbers));
     table.trim_fmt()
 }
 
@@ -174,8 +187,12 @@ mod tests {
             let text = list(&Status { disks, nodes, ..Status::default() });
             text.split_whitespace().collect::<Vec<_>>().join(" ")
         };
-        assert!(shown(7).contains("GROUPS SHARDS DATA") && shown(7).ends_with("0 7 - -"), "{}", shown(7));
-        assert!(shown(0).contains("GROUPS DATA") && shown(0).ends_with("0 - -"), "{}", shown(0));
+        assert!(
+            shown(7).contains("GROUPS SHARDS DATA") && shown(7).ends_with("0 7 - - data unknown"),
+            "{}",
+            shown(7)
+        );
+        assert!(shown(0).contains("GROUPS DATA") && shown(0).ends_with("0 - - data unknown"), "{}", shown(0));
     }
 
     #[test]

@@ -15,6 +15,9 @@ pub(super) fn status(status: &Status) -> String {
     let unknown =
         if lacks_quorum { "copies    unknown: the disks have no quorum" } else { UNKNOWN_REDUNDANCY };
     line(status.redundancy.as_ref().map_or_else(|| unknown.to_owned(), redundancy));
+    if let Some(forecast) = &status.forecast {
+        line(format!("forecast  {forecast}"));
+    }
     line(format!("cluster   {}", status.cluster.as_deref().unwrap_or("none")));
     line(format!("answered  by node {}, version {}", status.node, status.version));
     if let Some(settings) = &status.settings {
@@ -33,6 +36,9 @@ pub(super) fn status(status: &Status) -> String {
     }
     if !status.buckets_without_versioning.is_empty() {
         line(unversioned(&status.buckets_without_versioning));
+    }
+    for note in &status.notes {
+        line(format!("note      {note}"));
     }
     if !status.waiting_for_upgrade.is_empty() {
         let waiting = status.waiting_for_upgrade.join(", ");
@@ -109,6 +115,7 @@ fn redundancy(redundancy: &Redundancy) -> String {
             )
         }
     };
+    let may_fail = [vec![may_fail], redundancy.details()].concat().join("\n          ");
     format!(
         "copies    {copies} of the data and {metadata_copies} of the metadata reachable\nmay fail  {may_fail}\nusable    {} for new objects",
         bytes(usable_bytes)
@@ -201,7 +208,7 @@ fn node_row(node: &Node) -> Vec<String> {
         seen,
         node.placement_groups.to_string(),
         size(|disk| disk.live_bytes),
-        size(|disk| disk.free_bytes),
+        node.index_space.map_or_else(|| size(|disk| disk.free_bytes), |space| bytes(space.free_bytes)),
     ]
 }
 

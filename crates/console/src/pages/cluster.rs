@@ -60,6 +60,8 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             ("May fail without losing data", figure(&|found| failures(found.without_data_loss, "Data is unreachable"))),
             ("Usable space", figure(&|found| bytes(found.usable_bytes))),
         ]))
+        @for line in status.redundancy.iter().flat_map(Redundancy::details) { p { "May fail " (line) "." } }
+        @if let Some(forecast) = &status.forecast { p { "Forecast: " (forecast.to_string()) "." } }
         @if status.problems.is_empty() { p.notice.good { "Healthy. Nothing needs attention." } }
         @else {
             div.notice.bad {
@@ -67,6 +69,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             }
         }
         @for warning in &status.warnings { p.notice.warning { "Warning: " (warning) } }
+        @for note in &status.notes { p.muted { "Note: " (note) } }
         @if !status.buckets_without_versioning.is_empty() {
             p.notice.warning {
                 "Buckets without versioning, where nothing can be undone: " (status.buckets_without_versioning.join(", "))
@@ -182,6 +185,18 @@ fn disks(status: &Status) -> Markup {
         "full" => badge(Tone::Warning, "Full"),
         _ => badge(Tone::Bad, "Failed"),
     };
+    let kind = |address: &str| {
+        html! {
+            @if let Some(disk) = status.disks.iter().find(|disk| disk.address == address) {
+                " " (badge(Tone::Plain, status.kind_of(disk)))
+                @if let Some(index) = &disk.blob_index { span.muted { " blob index on " (index) } }
+            }
+        }
+    };
+    let indexes = nodes.clone().filter(|node| {
+        node.index_space.is_some()
+            || status.disks.iter().any(|disk| disk.is_index_disk && disk.address == node.address)
+    });
     html! {
         table {
             thead {
@@ -192,13 +207,14 @@ fn disks(status: &Status) -> Markup {
             tbody {
                 @for disk in stopped() {
                     tr {
-                        td.name { (disk.address) " " span.muted { (disk.reason) } }
+                        td.name { (disk.address) (kind(&disk.address)) " " span.muted { (disk.reason) } }
                         td { (stopped_badge(disk.state)) } td.wide {} td.number {} td.number.wide {}
                     }
                 }
+                @for node in indexes { tr { td.name { (node.address) (kind(&node.address)) } (index_cells(node)) } }
                 @for node in nodes { @for disk in node.disk.iter().flat_map(|storage| &storage.data_dirs) {
                     tr {
-                        td.name { (disk.path) " " span.muted { (node.address) " " (disk.reason) } }
+                        td.name { (disk.path) (kind(&node.address)) " " span.muted { (node.address) " " (disk.reason) } }
                         @if node.is_silent() {
                             td { (badge(Tone::Plain, "Unknown")) } td.wide {} td.number {}
                         } @else {
@@ -212,6 +228,18 @@ fn disks(status: &Status) -> Markup {
                     }
                 } }
             }
+        }
+    }
+}
+
+fn index_cells(node: &Node) -> Markup {
+    html! {
+        @if let Some(space) = node.index_space {
+            td { @if space.full { (badge(Tone::Bad, "Full")) } @else { (badge(Tone::Good, "Healthy")) } }
+            td.wide { (chart::shares(&[space.capacity_bytes.saturating_sub(space.free_bytes)], space.capacity_bytes)) }
+            td.number { (bytes(space.free_bytes)) } td.number.wide { (bytes(space.capacity_bytes)) }
+        } @else {
+            td { (badge(Tone::Plain, "Unknown")) } td.wide {} td.number {} td.number.wide {}
         }
     }
 }

@@ -69,7 +69,14 @@ impl NodeControl {
         let Ok(member) = self.member() else { return };
         loop {
             if let Some(view) = member.views.latest() {
-                let is_silent = |node| member.report.silent_for(node).is_some_and(|silent| !silent.is_zero());
+                // Nobody pings index disks.
+                let followers = member.report.silent_followers(&view);
+                let is_silent = |node| {
+                    member
+                        .report
+                        .silent_for(node)
+                        .map_or(followers.contains(&node), |silent| !silent.is_zero())
+                };
                 let reported = self.reported_disks(&view, is_silent).await;
                 member.report.set_failed_disks(&disks::failed_nodes(&view, &reported));
             }

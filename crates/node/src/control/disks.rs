@@ -2,8 +2,8 @@
 //! be replaced. Pure.
 
 use super::changes::{HasAll, only_with};
-use super::stakes;
 use super::status::{Group, ServerDisk, ServerDiskState, Status};
+use super::{index_disks, stakes};
 use esker_client::format::counted;
 use esker_cluster::ClusterView;
 use esker_cluster::stripe::Dependents;
@@ -61,6 +61,7 @@ pub(super) fn complete(view: &ClusterView, mut disks: Vec<ServerDisk>) -> Vec<Se
                 address: address.clone(),
                 path,
                 reason: reason.to_owned(),
+                is_index_disk: index_disks::keeps_only_index(&record.info),
                 ..ServerDisk::default()
             });
         }
@@ -94,10 +95,14 @@ pub(super) fn outage(status: &Status) -> Option<String> {
     };
     let is_down =
         !status.disks.is_empty() && status.groups.iter().any(|group| !group.quorum && lacks_voters(group));
+    let last_resort = match status.disks.iter().any(|disk| disk.is_index_disk) {
+        true => ", which needs one with the index, or else restore a backup",
+        false => "",
+    };
     is_down.then(|| {
         "requests fail: too few voting disks are available. Mount the failed disks and run esker admin disk replace for each, \
          and start any server or --disk that is missing. If they are lost for good, use esker salvage on the surviving disks"
-            .to_owned()
+            .to_owned() + last_resort
     })
 }
 
@@ -105,29 +110,35 @@ pub(super) fn outage(status: &Status) -> Option<String> {
 pub(super) fn problems(status: &Status) -> Vec<String> {
     let problem = |disk: &ServerDisk| {
         let ServerDisk { address, reason, .. } = disk;
-        let data = fate_of_data(status, disk);
+        let (data, (kind, flag)) = (fate_of_data(status, disk), kind_and_flag(disk));
         let replace = format!("esker admin disk replace {address}");
         match disk.state {
             ServerDiskState::Unknown if reason == LEFT_OUT => Some(format!(
-                "disk {address} is missing: {LEFT_OUT}. Restart the server with that --disk, or have its data rebuilt with esker \
+                "{kind} {address} is missing: {LEFT_OUT}. Restart the server with that {flag}, or have its data rebuilt with esker \
                  admin disk drain {address}, and then run: esker admin node remove {address}"
             )),
             ServerDiskState::Failed if reason == REPLACED => Some(format!(
-                "disk {address} is an old disk that was replaced, and its replacement is missing. {data}. Mount the \
+                "{kind} {address} is an old disk that was replaced, and its replacement is missing. {data}. Mount the \
                  replacement, or empty this disk, then run: {replace}"
             )),
             ServerDiskState::Failed => Some(format!(
-                "disk {address} failed: {}. {data}. Repair it or mount an empty disk in its place, then run: {replace}",
+                "{kind} {address} failed: {}. {data}. Repair it or mount an empty disk in its place, then run: {replace}",
                 reason.trim_end_matches('.')
             )),
             ServerDiskState::Empty => Some(format!(
-                "disk {address} is empty, and may not be mounted. {data}. Once the old disk or a new one is mounted, run: {replace}"
+                "{kind} {address} is empty, and may not be mounted. {data}. Once the old disk or a new one is mounted, run: {replace}"
             )),
-            ServerDiskState::Starting => Some(format!("disk {address} is starting")),
+            ServerDiskState::Starting => {
+                Some(format!("{kind} {address} is starting{}", index_disks::start_delay(status, disk)))
+            }
             _ => None,
         }
     };
     status.disks.iter().filter(|disk| !is_given_up(status, disk)).filter_map(problem).collect()
+}
+
+fn kind_and_flag(disk: &ServerDisk) -> (&'static str, &'static str) {
+    if disk.is_index_disk { ("index disk", "--index-disk") } else { ("disk", "--disk") }
 }
 
 /// Whether a disk is out of use, and the cluster is known to have no node there any more.
@@ -136,6 +147,9 @@ fn is_given_up(status: &Status, disk: &ServerDisk) -> bool {
 }
 
 fn fate_of_data(status: &Status, disk: &ServerDisk) -> String {
+    if disk.is_index_disk {
+        return index_disks::fate(status).to_owned();
+    }
     let Some(settings) = &status.settings else { return "Its data stays as it is".to_owned() };
     let (groups, shards) = status.node_of(disk).map_or((0, 0), |node| (node.placement_groups, node.shards));
     let usable = status.nodes.iter().filter(|node| {
@@ -171,6 +185,7 @@ pub(super) fn is_out_of_use(status: &Status, address: &str) -> bool {
 pub(super) fn warnings(status: &Status) -> Vec<String> {
     let warning = |disk: &ServerDisk| {
         let ServerDisk { address, reason, .. } = disk;
+        let (kind, flag) = kind_and_flag(disk);
         let (what, remedy) = match disk.state {
             ServerDiskState::Removed => (String::new(), "empty it"),
             _ if !is_given_up(status, disk) => return None,
@@ -181,7 +196,7 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
             _ => (" is empty, and".to_owned(), "make sure that an empty disk is mounted there"),
         };
         Some(format!(
-            "disk {address}{what} is no longer part of the cluster: take it out of --disk, or {remedy} and run: esker admin \
+            "{kind} {address}{what} is no longer part of the cluster: take it out of {flag}, or {remedy} and run: esker admin \
              disk replace {address}"
         ))
     };

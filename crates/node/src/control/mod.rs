@@ -4,11 +4,14 @@
 mod address;
 mod agreed;
 mod buckets;
+mod capacity;
 mod changes;
 mod checks;
 mod disk_control;
 mod disks;
 mod erasure;
+mod forecast;
+mod index_disks;
 pub(crate) mod level;
 mod node;
 mod problems;
@@ -18,6 +21,7 @@ mod rivals;
 mod roll_call;
 mod root_keys;
 mod shards;
+mod sharing;
 mod stakes;
 #[cfg(test)]
 mod testing;
@@ -28,6 +32,8 @@ pub(crate) mod upgrade;
 
 pub(crate) use changes::displaced;
 pub(crate) use esker_client::api::cluster::status;
+pub use forecast::METRICS;
+pub(crate) use forecast::SpaceWatch;
 pub(crate) use node::Member;
 pub use node::NodeControl;
 pub(crate) use problems::name_of;

@@ -1,6 +1,7 @@
 //! This node's [`Control`].
 
 use super::changes::{self, ALIVE, Intent, Presence, Verdict};
+use super::forecast::ReplicaReply;
 use super::report::Report;
 use super::rivals::Rivals;
 use super::status::{FORMAT, Status};
@@ -254,7 +255,12 @@ impl Control for NodeControl {
 
     async fn replica_status(&self, group: GroupId) -> Result<String, ControlError> {
         let missing = || ControlError::Refused(format!("this node has no replica of group {}", group.0));
-        json(&self.member()?.report.replica(group).ok_or_else(missing)?)
+        let Member { report, views, .. } = self.member()?;
+        let space = match views.latest().filter(|_| group == GroupId::DIRECTORY) {
+            Some(view) => report.space().index_space(&view, self.founding.hello().node).await,
+            None => None,
+        };
+        json(&ReplicaReply { group: report.replica(group).ok_or_else(missing)?, space })
     }
 
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
@@ -321,6 +327,14 @@ impl NodeControl {
         {
             return Ok(told);
         }
+        let mut status = self.own_status(member).await;
+        status.problems.splice(..0, rivals);
+        status.healthy = status.problems.is_empty();
+        json(&status)
+    }
+
+    /// The state as this node sees it.
+    pub(super) async fn own_status(&self, member: &Member) -> Status {
         let disks = match member.views.latest() {
             // A server none of whose disks answers is not waited for.
             Some(view) => {
@@ -329,10 +343,7 @@ impl NodeControl {
             }
             None => self.own_disks(),
         };
-        let mut status = member.report.collect(disks, &*self.peers).await;
-        status.problems.splice(..0, rivals);
-        status.healthy = status.problems.is_empty();
-        json(&status)
+        member.report.collect(disks, &*self.peers).await
     }
 
     async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {

@@ -1,7 +1,7 @@
 //! What an operator should look at, as far as the state of a cluster tells. Pure.
 
-use super::disks;
 use super::status::{Data, DataDir, Disk, Node, Status, UNREADABLE};
+use super::{capacity, disks, index_disks};
 use esker_client::format::counted;
 use std::fmt;
 use std::time::Duration;
@@ -21,6 +21,8 @@ pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {
 pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
     let mut problems = Vec::from_iter(disks::outage(status));
     problems.extend(of_writes(status));
+    problems.extend(capacity::problem(status));
+    problems.extend(index_disks::problems(status));
     problems.extend(disks::problems(status));
     if status.settings.is_none() {
         problems.push(of_the_start(others));
@@ -103,7 +105,18 @@ fn of_writes(status: &Status) -> Vec<String> {
         })
         .collect();
     let Data { unwritable, placement_groups, .. } = status.data;
-    if unwritable > 0 {
+    let is_out = |node: &Node| {
+        node.is_silent()
+            || disks::is_out_of_use(status, &node.address)
+            || node.disk.as_ref().is_some_and(|disk| disk.retired)
+    };
+    if unwritable > 0 && !problems.is_empty() && !taking_part(status).any(is_out) {
+        // A full disk allocates nothing more, but still fills its open segment.
+        problems.push(format!(
+            "{unwritable} of {placement_groups} placement groups have no write quorum with room: their uploads are refused, \
+             except those that fit into the index or into space that is already allocated"
+        ));
+    } else if unwritable > 0 {
         problems.push(format!(
             "writes fail: for {unwritable} of {placement_groups} placement groups, no majority of the nodes answers and \
              takes data"
@@ -252,6 +265,9 @@ mod tests {
         let told = problems(&status, &[]);
         assert!(told[0].contains("no disk of node 00b has room for data"), "{told:?}");
         assert!(told[1].contains("writes fail: for 128 of 128"), "{told:?}");
+        let nodes = vec![Node { silent_seconds: None, ..node("00b", true) }];
+        let only_full = problems(&Status { nodes, ..status.clone() }, &[]).concat();
+        assert!(only_full.contains("already allocated") && !only_full.contains("writes fail"), "{only_full}");
         let disks = vec![ServerDisk {
             state: ServerDiskState::Failed,
             node: Some("00b".to_owned()),

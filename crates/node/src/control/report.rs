@@ -5,16 +5,19 @@ use super::changes::groups_with;
 use super::checks;
 use super::disks;
 use super::erasure;
+use super::forecast::{self, SpaceWatch, ask_index_spaces};
 use super::problems::{busy_groups, problems};
-use super::redundancy::{redundancy, unknown_stripes, warnings};
+use super::redundancy::{pool_sharers, redundancy, unknown_stripes, warnings};
 use super::status::{
     Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, ServerDisk, Settings, Status, Work,
 };
+use super::{capacity, index_disks, sharing};
 use crate::address_book::AddressBook;
 use crate::forming::Peers;
 use esker_cluster::background::{
     Background, BackgroundStatus, NodeLiveness, under_replicated_groups, unwritable_groups,
 };
+use esker_cluster::planning::groups_without_room;
 use esker_cluster::stripe::Census;
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_env::Clock;
@@ -37,6 +40,8 @@ pub(super) const SUMMARY_TIMEOUT: Duration = Duration::from_secs(3);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the current topology may take, before the last known one is reported.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
+/// A follower that has not answered for this long has missed several heartbeats.
+const FOLLOWER_SILENCE: Duration = Duration::from_secs(2);
 
 /// Where a node finds what it tells.
 pub(crate) struct Sources {
@@ -54,6 +59,7 @@ pub(crate) struct Sources {
     /// The cluster's time, as near as it is known.
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) address_book: Arc<AddressBook>,
+    pub(crate) space: SpaceWatch,
 }
 
 /// Tells the state of the cluster.
@@ -66,12 +72,28 @@ impl Report {
         Report { sources }
     }
 
+    pub(super) fn space(&self) -> &SpaceWatch {
+        &self.sources.space
+    }
+
+    pub(super) fn metadata(&self) -> &dyn Metadata {
+        &*self.sources.metadata
+    }
+
     /// For how long a node has not answered, if this node knows.
     pub(crate) fn silent_for(&self, node: NodeId) -> Option<Duration> {
         if node == self.sources.node {
             return Some(Duration::ZERO);
         }
         self.sources.background.liveness().of(node).map(|signs| signs.silent_for)
+    }
+
+    /// The followers that have stopped answering, in the groups that this node leads.
+    pub(super) fn silent_followers(&self, view: &ClusterView) -> BTreeSet<NodeId> {
+        let Some(replicas) = self.sources.replicas.get() else { return BTreeSet::new() };
+        let led = view.raft_groups().open().into_iter().filter(|group| replicas.leads(*group));
+        let members = led.filter_map(|group| replicas.status(group).ok()).flat_map(|status| status.members);
+        members.filter(|member| member.silence >= Some(FOLLOWER_SILENCE)).map(|member| member.node).collect()
     }
 
     /// The nodes of a view, with what this node has heard of them.
@@ -180,22 +202,15 @@ impl Report {
             status.waiting_for_upgrade = super::upgrade::waiting(metadata.level(GroupId::DIRECTORY));
         }
         if let Some(view) = &view {
-            if view.erasure().ever_on && status.groups.iter().all(|group| group.quorum) {
-                let rows =
-                    timeout(SUMMARY_TIMEOUT, self.sources.census.status()).await.ok().and_then(Result::ok);
-                super::shards::complete(&mut status, rows.as_ref());
-                let liveness = |node| signs_of(&work, node).cloned();
-                status.erasure = rows.map(|rows| erasure::status(view, &rows, &status.nodes, &liveness, now));
-            }
-            let late = self.late_nodes(view, &status.groups).await;
-            let corrupt = self.corrupt_index().is_some().then_some(*node);
-            status.redundancy =
-                redundancy(view, &status, &late, corrupt).filter(|_| findings.unknown_loss.is_none());
-            status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
+            ask_index_spaces(view, &mut status.nodes, (*node, self.space()), peers).await;
+            self.assess(view, &work, &findings, &mut status).await;
         }
+        status.notes = sharing::notes(&status.disks);
         status.warnings.extend(findings.warnings);
         status.warnings.extend(busy_groups(&status));
         status.warnings.extend(disks::warnings(&status));
+        status.warnings.extend(index_disks::warnings(&status));
+        status.warnings.extend(sharing::warnings(&status.disks));
         status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
         let unknown = view.as_deref().and_then(|view| unknown_stripes(view, &status));
         status.shards_unknown = unknown.is_some();
@@ -204,6 +219,48 @@ impl Report {
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();
         status
+    }
+
+    /// Adds the state of the stripes, the margins, and how long the room will last.
+    async fn assess(
+        &self,
+        view: &ClusterView,
+        work: &BackgroundStatus,
+        findings: &checks::Findings,
+        status: &mut Status,
+    ) {
+        let (mut rows, liveness) = (None, |node| signs_of(work, node).cloned());
+        if view.erasure().ever_on && status.groups.iter().all(|group| group.quorum) {
+            rows = timeout(SUMMARY_TIMEOUT, self.sources.census.status()).await.ok().and_then(Result::ok);
+            super::shards::complete(status, rows.as_ref());
+            status.erasure =
+                rows.as_ref().map(|rows| erasure::status(view, rows, &status.nodes, &liveness, self.now()));
+        }
+        let late = self.late_nodes(view, &status.groups).await;
+        let corrupt = self.corrupt_index().is_some().then_some(self.sources.node);
+        status.redundancy =
+            redundancy(view, status, &late, corrupt).filter(|_| findings.unknown_loss.is_none());
+        status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
+        status.warnings.extend(index_disks::pending_move(view));
+        let unshared = |node| {
+            let mut signs = liveness(node)?;
+            if let Some(usage) = &mut signs.usage {
+                let sharers = pool_sharers(status, node);
+                usage.free_bytes /= sharers;
+                usage.reserved_bytes /= sharers;
+            }
+            Some(signs)
+        };
+        if status.redundancy.is_some()
+            && let Some(store) = esker_cluster::room::store(view, &unshared, &rows.unwrap_or_default())
+        {
+            capacity::assess(status, &store);
+        }
+        status.forecast = self.space().forecast(view, status);
+        status.warnings.extend(forecast::warning(status));
+        if self.metadata().leads(GroupId::DIRECTORY) {
+            self.space().publish(status);
+        }
     }
 
     /// The problem, if this node's index is corrupt.
@@ -308,6 +365,7 @@ fn nodes(
             reachable: None,
             placement_groups: groups_with(view, *node) as u64,
             shards: 0,
+            index_space: None,
             disk: signs.and_then(|signs| signs.usage.clone()).map(|usage| disk(usage, now)),
         };
         let never_answered = match signs {
@@ -417,6 +475,8 @@ fn data(view: Option<&ClusterView>, work: &BackgroundStatus, groups: &[Group]) -
         placement_groups: placements.len() as u64,
         moving: placements.iter().filter(|state| state.moves()).count() as u64,
         to_move: work.groups_waiting as u64,
+        without_room: view.map_or(0, |view| groups_without_room(view, &|node| signs_of(work, node).cloned()))
+            as u64,
         under_replicated: view.map_or(0, |view| under_replicated_groups(view, &work.nodes)) as u64,
         unwritable: view.map_or(0, |view| unwritable_groups(view, &work.nodes)) as u64,
         unreadable: None,

@@ -4,8 +4,8 @@
 //! Disks count like nodes: a node keeps a blob on one disk only, and is lost with its system disk.
 
 use super::status::Margin;
-use esker_types::majority;
-use std::collections::BTreeMap;
+use esker_types::{NodeId, majority};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A node's copy of what a set stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +20,7 @@ pub(super) enum Replica {
 /// A node of a set. `H` identifies its host.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Member<H> {
+    pub(super) node: NodeId,
     pub(super) host: H,
     /// Whether it answers and accepts writes.
     pub(super) serves: bool,
@@ -35,6 +36,56 @@ pub(super) enum NodeSet<H> {
     Target(Vec<Member<H>>),
     /// Clients need one of them.
     Gateways(Vec<Member<H>>),
+}
+
+impl<H> NodeSet<H> {
+    /// The members, and how many of them must serve.
+    fn quorum(&self) -> (&[Member<H>], usize) {
+        match self {
+            NodeSet::Replicas(members) | NodeSet::Target(members) => (members, majority(members.len())),
+            NodeSet::Gateways(members) => (members, 1),
+        }
+    }
+
+    /// What the set needs in order to serve.
+    pub(super) fn for_quorum(&self) -> Dependency {
+        let (members, needed) = self.quorum();
+        let nodes: Vec<NodeId> =
+            members.iter().filter(|member| member.serves).map(|member| member.node).collect();
+        Dependency { spare: nodes.len().saturating_sub(needed), per_host_max: nodes.len(), nodes }
+    }
+
+    /// What it needs in order to keep a copy of everything, if it stores anything.
+    pub(super) fn for_data(&self) -> Option<Dependency> {
+        let NodeSet::Replicas(members) = self else { return None };
+        let nodes = members
+            .iter()
+            .filter(|member| member.replica != Replica::Missing)
+            .map(|member| member.node)
+            .collect();
+        Some(Dependency { nodes, spare: copies(members).saturating_sub(1), per_host_max: members.len() })
+    }
+}
+
+/// Nodes of which `spare` may fail.
+#[derive(Clone, Debug)]
+pub(super) struct Dependency {
+    pub(super) nodes: Vec<NodeId>,
+    pub(super) spare: usize,
+    /// At most so many nodes of a host count, since a stripe has no more shards there.
+    pub(super) per_host_max: usize,
+}
+
+/// How many faults may happen, whichever they are, if each takes out some nodes of one host. It errs on the safe side where
+/// faults overlap or replicas are late.
+pub(super) fn survived(dependencies: &[Dependency], faults: &[&BTreeSet<NodeId>]) -> usize {
+    let margins = dependencies.iter().map(|Dependency { nodes, spare, per_host_max }| {
+        let hits = faults.iter().map(|fault| nodes.iter().filter(|node| fault.contains(node)).count());
+        let mut costs: Vec<usize> = hits.map(|count| count.min(*per_host_max)).collect();
+        costs.sort_unstable();
+        fitting(costs.into_iter().rev(), *spare)
+    });
+    margins.min().unwrap_or(faults.len())
 }
 
 /// The fewest reachable copies that anything stored on these members has.
@@ -53,12 +104,7 @@ pub(super) fn without_data_loss<H: Ord>(sets: &[NodeSet<H>]) -> Option<Margin> {
 
 /// The failures after which every read and write still succeeds; none if that is not so even now.
 pub(super) fn without_outage<H: Ord>(sets: &[NodeSet<H>]) -> Option<Margin> {
-    let quorums = sets.iter().map(|set| match set {
-        NodeSet::Replicas(members) | NodeSet::Target(members) => {
-            quorum_margin(members, majority(members.len()))
-        }
-        NodeSet::Gateways(members) => quorum_margin(members, 1),
-    });
+    let quorums = sets.iter().map(NodeSet::quorum).map(|(members, needed)| quorum_margin(members, needed));
     smallest(quorums.chain([without_data_loss(sets)]))
 }
 
@@ -135,7 +181,10 @@ mod tests {
 
     impl Cluster {
         fn members(&self, set: u32) -> Vec<Member<usize>> {
-            (0..NODES).filter(|node| set & (1 << node) != 0).map(|node| self.nodes[node]).collect()
+            (0..NODES)
+                .filter(|node| set & (1 << node) != 0)
+                .map(|at| Member { node: NodeId(at as u64), ..self.nodes[at] })
+                .collect()
         }
 
         fn sets(&self) -> Vec<NodeSet<usize>> {
@@ -173,7 +222,7 @@ mod tests {
         let replica =
             prop_oneof![4 => Just(Replica::Complete), 3 => Just(Replica::Late), 1 => Just(Replica::Missing)];
         let node = (0..HOSTS, prop::bool::weighted(0.9), replica)
-            .prop_map(|(host, serves, replica)| Member { host, serves, replica });
+            .prop_map(|(host, serves, replica)| Member { node: NodeId(0), host, serves, replica });
         // The union of two is mostly large, so that margins are often above zero.
         let set = || (1..1_u32 << NODES, 0..1_u32 << NODES).prop_map(|(a, b)| a | b);
         (prop::collection::vec(node, NODES), prop::collection::vec(set(), 1..4), set(), 1..1_u32 << NODES)
@@ -190,6 +239,27 @@ mod tests {
             let serves = |failed: u32| keeps_data(failed) && cluster.has_quorums(failed);
             prop_assert_eq!(without_data_loss(&cluster.sets()), cluster.brute_force(keeps_data));
             prop_assert_eq!(without_outage(&cluster.sets()), cluster.brute_force(serves));
+        }
+
+        #[test]
+        fn faults_of_several_nodes_never_get_too_wide_a_margin_and_single_nodes_the_exact_one(
+            cluster in clusters(),
+            pairs in prop::collection::vec((0..NODES, 0..NODES), 4),
+        ) {
+            let sets = cluster.sets();
+            let Some(margin) = without_outage(&sets) else { return Ok(()) };
+            let all = Vec::from_iter(sets.iter().map(NodeSet::for_quorum).chain(sets.iter().filter_map(NodeSet::for_data)));
+            let count = |pairs: &[(usize, usize)]| {
+                let faults = Vec::from_iter(pairs.iter().map(|(a, b)| BTreeSet::from([a, b].map(|at| NodeId(*at as u64)))));
+                survived(&all, &Vec::from_iter(&faults))
+            };
+            prop_assert_eq!(count(&Vec::from_iter((0..NODES).zip(0..))), margin.disks);
+            let promised = count(&pairs);
+            let writes: Vec<u32> = cluster.replicas.iter().flat_map(|set| cluster.holders(*set)).collect();
+            for chosen in (0..16_u32).filter(|chosen| chosen.count_ones() as usize <= promised) {
+                let failed = mask(|node| (0..4).any(|at| chosen & (1 << at) != 0 && [pairs[at].0, pairs[at].1].contains(&node)));
+                prop_assert!(cluster.has_quorums(failed) && writes.iter().all(|holders| holders & !failed != 0));
+            }
         }
 
         #[test]

@@ -42,6 +42,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: Some(NodeRole::Metadata), metrics: esker_metadata::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_wal::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_node::usage::METRICS },
+    Part { role: Some(NodeRole::Metadata), metrics: esker_node::control::METRICS },
     Part { role: Some(NodeRole::Storage), metrics: esker_storage::METRICS },
     Part { role: Some(NodeRole::Storage), metrics: disks::METRICS },
     Part { role: None, metrics: esker_kv::METRICS },
@@ -81,9 +82,17 @@ impl Metrics {
     /// All metrics as they are now, in Prometheus' text format.
     pub(crate) fn render(&self) -> String {
         process::collect();
-        let Some(states) = self.disks.get().map(DiskSet::describe) else { return self.handle.render() };
+        let Some(set) = self.disks.get() else { return self.handle.render() };
+        let without_replica: Vec<String> = set
+            .states()
+            .borrow()
+            .iter()
+            .filter(|disk| !disk.has_replica)
+            .map(|disk| disk.path.display().to_string())
+            .collect();
+        let states = set.describe();
         disks::collect(&states);
-        disks::without_stale_series(self.handle.render(), &states)
+        disks::without_stale_series(self.handle.render(), &states, &without_replica)
     }
 
     /// Keeps what was observed in little memory, until it is dropped.

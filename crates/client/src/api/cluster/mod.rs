@@ -3,6 +3,7 @@
 
 pub mod erasure;
 pub mod groups;
+pub mod outlook;
 pub mod root_keys;
 pub mod status;
 pub mod upgrade;

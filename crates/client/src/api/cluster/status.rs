@@ -3,6 +3,7 @@
 //! Fields are only ever added. Times are durations before the moment of the answer, in seconds; sizes are bytes.
 
 use super::erasure::Erasure;
+use super::outlook::{DiskMargins, DisksNeeded, Forecast, IndexSpace};
 use serde::{Deserialize, Serialize};
 
 /// The format of [`Status`]; it grows only if a field changes its meaning.
@@ -24,6 +25,15 @@ pub struct Status {
     /// Weak layouts, and limits that are near, for people. They don't affect `healthy`.
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// What the margins assume, for people.
+    #[serde(default)]
+    pub notes: Vec<String>,
+    /// None until the node that answers has watched the store for some hours.
+    #[serde(default)]
+    pub forecast: Option<Forecast>,
+    /// None while the data fits.
+    #[serde(default)]
+    pub disks_needed: Option<DisksNeeded>,
     /// The program's version on the node that answers.
     pub version: String,
     /// The cluster's id, 32 hexadecimal digits; none for a node that belongs to none yet.
@@ -78,12 +88,18 @@ pub struct Redundancy {
     pub copies: usize,
     /// The same for the index, which includes small objects. Only voters count.
     pub metadata_copies: usize,
-    /// None if reads or writes are failing already.
+    /// Only failures count that leave room for their rebuild. None if reads or writes are failing already.
     pub without_outage: Option<Margin>,
     /// None if reads are failing already, and from earlier releases.
     pub without_read_outage: Option<Margin>,
     /// None if some data has no reachable copy.
     pub without_data_loss: Option<Margin>,
+    /// The margins if only data disks fail. None without index disks.
+    pub data_disks: Option<DiskMargins>,
+    /// The margins if only index disks fail. None without index disks.
+    pub index_disks: Option<DiskMargins>,
+    /// Whether a lack of room for rebuilds lowers the margins, or soon will.
+    pub rebuild_room_is_short: bool,
     /// The size of the objects that can be added, with all their replicas or shards, until the first node is full.
     pub usable_bytes: u64,
     /// Placement groups that lack a replica. Unlike [`Data::under_replicated`], it includes those with a silent node.
@@ -132,6 +148,9 @@ pub struct Node {
     pub shards: u64,
     /// What it has room for, as of its last answer; none for nodes without the storage role, and until they answer.
     pub disk: Option<Disk>,
+    /// Only for nodes that have the metadata role but not the storage role, and answer.
+    #[serde(default)]
+    pub index_space: Option<IndexSpace>,
 }
 
 impl Node {
@@ -205,6 +224,17 @@ impl Status {
     /// Whether the node that answers knows no members yet, so that a node or disk that is not listed may still exist.
     pub fn lacks_topology(&self) -> bool {
         self.nodes.is_empty()
+    }
+
+    /// What a disk keeps: `index`, `data`, or `data+index`.
+    pub fn kind_of(&self, disk: &ServerDisk) -> &'static str {
+        let has_index =
+            self.node_of(disk).is_some_and(|node| node.roles.iter().any(|role| role == "metadata"));
+        match (disk.is_index_disk, has_index) {
+            (true, _) => "index",
+            (false, true) => "data+index",
+            (false, false) => "data",
+        }
     }
 
     /// The node of a disk.
@@ -319,6 +349,9 @@ pub struct Data {
     /// Those that are to move to other nodes, and wait for others that do.
     #[serde(default)]
     pub to_move: u64,
+    /// Those that should move or be rebuilt, but have no room to go to.
+    #[serde(default)]
+    pub without_room: u64,
     /// Those that have fewer replicas than they should on nodes that are not lost, and lack nothing since a disk failed.
     pub under_replicated: u64,
     /// Those that take no data, because no majority of their nodes answers and has a disk that takes some.

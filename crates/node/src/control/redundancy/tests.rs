@@ -1,12 +1,13 @@
 //! Margins, usable space and warnings of small clusters.
 
 use super::*;
-use crate::control::status::{DataDir, Follower};
+use crate::control::status::{DataDir, Follower, ServerDisk, ServerDiskState};
 use esker_client::api::cluster::erasure::{CodeUsage, Erasure, NodeShards, Walk};
+use esker_client::api::cluster::outlook::IndexSpace;
 use esker_cluster::topology::Topology;
 use esker_index::records::ErasureRecord;
 use esker_rpc::testing::sample;
-use esker_types::ErasureSettings;
+use esker_types::{ErasureSettings, NodeRoles};
 
 fn ids(numbers: &[u64]) -> Vec<NodeId> {
     numbers.iter().copied().map(NodeId).collect()
@@ -228,4 +229,90 @@ fn a_lone_node_has_one_copy_on_any_number_of_disks_and_none_of_what_a_lost_disk_
     disk(&mut status, 0).data_dirs[1].state = "out".to_owned();
     let found = redundancy(&view, &status, &BTreeSet::new(), None).expect("all is known");
     assert_eq!((found.copies, found.without_data_loss), (0, None));
+}
+
+/// Servers at 4+2, each with so many index disks, all of which vote, and then six data disks.
+fn indexed(servers: &str, index_disks: usize, replicas: &[u64]) -> (ClusterView, Status) {
+    let width = index_disks + 6;
+    let names: Vec<String> =
+        servers.chars().flat_map(|host| (0..width).map(move |at| format!("{host}/{at}"))).collect();
+    let voters: Vec<u64> =
+        (0..names.len()).filter(|at| at % width < index_disks).map(|at| at as u64).collect();
+    let (mut topology, mut status) =
+        parts(&Vec::from_iter(names.iter().map(String::as_str)), &voters, &[replicas]);
+    list_disks(&mut status);
+    for (at, disk) in status.disks.iter_mut().enumerate() {
+        disk.is_index_disk = at % width < index_disks;
+        disk.blob_index = (!disk.is_index_disk).then(|| format!("/{}", at % index_disks));
+        let role = if disk.is_index_disk { NodeRole::Metadata } else { NodeRole::Storage };
+        topology.nodes[at].1.info.roles = NodeRoles::new([role, NodeRole::Gateway]).unwrap();
+    }
+    status.erasure = Some(Erasure::default());
+    let settings = ErasureSettings { mode: "4+2".parse().unwrap(), ..ErasureSettings::default() };
+    (ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true }), status)
+}
+
+fn list_disks(status: &mut Status) {
+    let disk = |node: &Node| ServerDisk {
+        address: node.address.clone(),
+        path: node.address["a:9100".len()..].to_owned(),
+        node: Some(node.id.clone()),
+        state: ServerDiskState::Running,
+        ..ServerDisk::default()
+    };
+    status.disks = status.nodes.iter().map(disk).collect();
+}
+
+fn known((view, status): &(ClusterView, Status)) -> Redundancy {
+    redundancy(view, status, &BTreeSet::new(), None).expect("all is known")
+}
+
+#[test]
+fn index_disks_and_data_disks_have_margins_of_their_own_and_the_smaller_ones_hold_for_any_disk() {
+    let three = "0 without stopping writes, 1 without stopping reads, 1 with an interruption while data disks re-index, 2";
+    for (cluster, index, any) in [
+        (indexed("a", 1, &[1, 2, 3]), "0 without stopping service, 0", [0, 0, 0]),
+        (indexed("a", 2, &[2, 3, 4]), "0 without stopping service, 1", [0, 0, 1]),
+        (indexed("a", 3, &[3, 4, 6]), three, [0, 1, 2]),
+        (indexed("a", 3, &[3, 4, 5]), "1 without stopping service, 2", [1, 1, 2]),
+        (indexed("abc", 1, &[1, 8, 15]), "1 without stopping service, 2", [1, 1, 2]),
+    ] {
+        let found = known(&cluster);
+        let data =
+            "of the data disks: 1 without stopping writes, 2 without stopping reads, 2 without losing data";
+        assert_eq!(
+            found.details(),
+            [data.to_owned(), format!("of the index disks: {index} without losing data")]
+        );
+        let margins = [found.without_outage, found.without_read_outage, found.without_data_loss];
+        assert_eq!(margins.map(|margin| margin.unwrap().disks), any, "{index}");
+    }
+}
+
+#[test]
+fn a_full_index_disk_and_a_server_that_does_not_list_its_disks_lower_the_margin() {
+    let mut full = indexed("a", 3, &[3, 4, 5]);
+    let mut unlisted = full.clone();
+    full.1.nodes[0].index_space = Some(IndexSpace { full: true, ..IndexSpace::default() });
+    assert_eq!((known(&full).without_outage, known(&full).without_read_outage), (margin(0, 0), margin(1, 0)));
+    for disk in &mut unlisted.1.disks {
+        (disk.state, disk.blob_index) = (ServerDiskState::Unknown, None);
+    }
+    assert_eq!(known(&unlisted).without_read_outage, margin(0, 0));
+}
+
+#[test]
+fn disks_on_one_device_count_as_one_unless_that_is_allowed_and_shared_space_always_counts_once() {
+    let figures = |change: fn(&mut ServerDisk)| {
+        let mut server = cluster(&["a/1", "a/2", "a/3"], &[0, 1, 2], &[&[0, 1, 2]]);
+        list_disks(&mut server.1);
+        server.1.disks[..2].iter_mut().for_each(change);
+        let found = known(&server);
+        (found.without_outage, found.without_data_loss, found.usable_bytes)
+    };
+    assert_eq!(figures(|_| ()), (margin(1, 0), margin(2, 0), 600));
+    assert_eq!(figures(|disk| disk.devices = vec!["sda".to_owned()]), (margin(0, 0), margin(1, 0), 600));
+    let allowed =
+        figures(|disk| (disk.space_pool, disk.shared_device_allowed) = (Some("p".to_owned()), true));
+    assert_eq!(allowed, (margin(1, 0), margin(2, 0), 300));
 }

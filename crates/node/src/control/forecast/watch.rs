@@ -1,0 +1,160 @@
+//! Measures the store's growth and the space of index disks, and keeps their gauges current.
+
+use super::history::Growth;
+use super::tracker::{FILE, Tracker};
+use crate::control::index_disks::keeps_only_index;
+use crate::control::node::{Member, NodeControl};
+use crate::control::redundancy::room_for_replicas;
+use crate::control::status::{Group, Node, Status};
+use crate::forming::Peers;
+use crate::open_stores::World;
+use esker_client::api::cluster::outlook::{Forecast, IndexSpace};
+use esker_cluster::ClusterView;
+use esker_env::{Clock, Disk};
+use esker_metric::node_gauge;
+use esker_storage::FreeSpace;
+use esker_types::{GroupId, NodeId, NodeRole};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+esker_metric::catalogue! {
+    /// How much room the store has left.
+    pub const METRICS;
+
+    ROOM_BYTES = gauge("esker_cluster_room_bytes",
+        "Size of the objects that still fit, by the forecast; 0 without one, and on nodes that don't lead group 0");
+    GROWTH = gauge("esker_cluster_daily_growth_bytes",
+        "Mean daily growth of all objects in the last week; 0 during the first six hours, and on nodes that don't lead group 0");
+    REBUILD_ROOM_SHORT = gauge("esker_cluster_rebuild_room_short",
+        "1 on the leader of group 0 while the room to rebuild a failed disk or machine is gone, or will be with 10 % more data");
+    INDEX_USED = gauge("esker_metadata_disk_used_ratio",
+        "Used share of an index disk, or of the disk of a metadata node without the storage role; 1 once only its reserve is left");
+}
+
+/// Between two updates of the gauges. Each costs the leader a whole status.
+const INTERVAL: Duration = Duration::from_secs(300);
+/// How long a disk, or its node, may take to report its space.
+const SPACE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What a node says of its replica of a group. Earlier releases send and read only the group.
+#[derive(Serialize, Deserialize)]
+pub(in crate::control) struct ReplicaReply {
+    #[serde(flatten)]
+    pub(in crate::control) group: Group,
+    pub(in crate::control) space: Option<IndexSpace>,
+}
+
+/// What this node has measured.
+pub(crate) struct SpaceWatch {
+    disk: Arc<dyn Disk>,
+    clock: Arc<dyn Clock>,
+    dir: PathBuf,
+    reserve: FreeSpace,
+    growth: watch::Sender<Option<Growth>>,
+}
+
+impl SpaceWatch {
+    pub(crate) fn new(world: &World, dir: &Path, reserve: FreeSpace) -> SpaceWatch {
+        let (disk, clock) = (world.disk.clone(), world.clock.clone());
+        SpaceWatch { disk, clock, dir: dir.to_owned(), reserve, growth: watch::Sender::new(None) }
+    }
+
+    pub(in crate::control) fn forecast(&self, view: &ClusterView, status: &Status) -> Option<Forecast> {
+        let growth = (*self.growth.borrow())?;
+        super::forecast(growth, status, room_for_replicas(view, status))
+    }
+
+    /// The space of this node, which is `own`, if it keeps only the index.
+    pub(in crate::control) async fn index_space(
+        &self,
+        view: &ClusterView,
+        own: NodeId,
+    ) -> Option<IndexSpace> {
+        view.present(own).filter(|record| keeps_only_index(&record.info))?;
+        let (disk, dir) = (self.disk.clone(), self.dir.clone());
+        let space = timeout(SPACE_TIMEOUT, esker_env::spawn_blocking(move || disk.space(&dir)))
+            .await
+            .ok()?
+            .ok()?
+            .ok()?;
+        let (capacity_bytes, free_bytes) = (space.total_bytes, space.available_bytes);
+        let full = free_bytes < self.reserve.bytes(space);
+        self.set(INDEX_USED, if full { 1.0 } else { 1.0 - free_bytes as f64 / capacity_bytes.max(1) as f64 });
+        Some(IndexSpace { capacity_bytes, free_bytes, full })
+    }
+
+    /// Sets the gauges of the whole store.
+    pub(in crate::control) fn publish(&self, status: &Status) {
+        let forecast = status.forecast.unwrap_or_default();
+        self.set(ROOM_BYTES, forecast.room_bytes as f64);
+        self.set(GROWTH, forecast.growth_bytes_per_day as f64);
+        let is_short = status.redundancy.as_ref().is_some_and(|found| found.rebuild_room_is_short);
+        self.set(REBUILD_ROOM_SHORT, f64::from(is_short || status.data.without_room > 0));
+    }
+
+    fn set(&self, gauge: &'static str, value: f64) {
+        node_gauge(gauge, &self.dir, []).set(value);
+    }
+}
+
+/// Adds their space to the nodes that keep only the index. `nodes` are those of the view, in its order.
+pub(in crate::control) async fn ask_index_spaces(
+    view: &ClusterView,
+    nodes: &mut [Node],
+    (own, watch): (NodeId, &SpaceWatch),
+    peers: &dyn Peers,
+) {
+    let mut calls = Vec::new();
+    for ((id, record), node) in view.nodes().iter().zip(nodes) {
+        if *id == own {
+            node.index_space = watch.index_space(view, own).await;
+        } else if keeps_only_index(&record.info) && node.reachable == Some(true) {
+            calls.push(async move { node.index_space = ask_space(peers, &record.info.address).await });
+        }
+    }
+    join_all(calls).await;
+}
+
+async fn ask_space(peers: &dyn Peers, address: &str) -> Option<IndexSpace> {
+    let control = peers.control(address).ok()?;
+    let json = timeout(SPACE_TIMEOUT, control.replica_status(GroupId::DIRECTORY)).await.ok()?.ok()?;
+    serde_json::from_str::<ReplicaReply>(&json).ok()?.space
+}
+
+impl NodeControl {
+    /// Samples the store's size while this node has the metadata role, until it is dropped.
+    pub(crate) async fn watch_space(self: Arc<Self>) {
+        let Ok(member) = self.member() else { return };
+        let (watch, own) = (member.report.space(), self.founding.hello().node);
+        let mut tracker = Tracker::load(watch.disk.clone(), watch.clock.clone(), watch.dir.join(FILE)).await;
+        loop {
+            watch.growth.send_replace(tracker.growth());
+            sleep(INTERVAL).await;
+            let Some(view) = member.views.latest() else { continue };
+            tracker.update(sizes(member, &view, own)).await;
+            // Measuring sets the gauges.
+            if member.report.metadata().leads(GroupId::DIRECTORY) {
+                self.own_status(member).await;
+            } else {
+                watch.index_space(&view, own).await;
+                watch.publish(&Status::default());
+            }
+        }
+    }
+}
+
+/// The size of all objects, and the space in use on the storage nodes.
+async fn sizes(member: &Member, view: &ClusterView, own: NodeId) -> Option<(u64, u64)> {
+    view.present(own).filter(|record| record.info.roles.has(NodeRole::Metadata))?;
+    let stored_bytes = crate::usage::total_bytes(member.report.metadata()).await?;
+    let disks = member.report.nodes(view).into_iter().filter_map(|node| node.disk);
+    Some((
+        stored_bytes,
+        disks.map(|disk| disk.capacity_bytes.saturating_sub(disk.free_bytes)).fold(0, u64::saturating_add),
+    ))
+}
