@@ -175,7 +175,7 @@ fn is_out_of_room(state: &PlacementState, node: NodeId, liveness: &LivenessOf<'_
     !state.copied.contains(&node) && room.is_some_and(|room| room.is_well_below(Mark::Clients))
 }
 
-/// The nodes that a group has, or will have after its move. Nodes of the target that are gone, or have no room to join, are
+/// The nodes that a group has, or will have after its move. Nodes of the target that are gone, or can't take its blobs, are
 /// replaced by current replicas, as far as there are any.
 fn reachable_set(view: &ClusterView, state: &PlacementState, liveness: &LivenessOf<'_>) -> Vec<NodeId> {
     let set = final_set(state);
@@ -184,10 +184,15 @@ fn reachable_set(view: &ClusterView, state: &PlacementState, liveness: &Liveness
     }
     let spare = state.replicas.iter().filter(|node| keeps_data(view, **node) && !set.contains(node));
     let mut spare = spare.copied();
-    let remains = |node| {
-        keeps_data(view, node) && (state.replicas.contains(&node) || !is_out_of_room(state, node, liveness))
+    let reachable = |node: &NodeId| match *node {
+        node if !keeps_data(view, node) => spare.next(),
+        node if state.replicas.contains(&node) => Some(node),
+        node if is_out_of_room(state, node, liveness) => spare.next(),
+        // The plan's substitute may have no room, and the move would then never end.
+        node if is_retired(liveness, node) => spare.next().or(Some(node)),
+        node => Some(node),
     };
-    set.iter().filter_map(|node| if remains(*node) { Some(*node) } else { spare.next() }).collect()
+    set.iter().filter_map(reachable).collect()
 }
 
 /// The storage nodes that have been silent for `lost_after`. None while most are silent: then this node is probably the

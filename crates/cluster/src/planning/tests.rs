@@ -253,3 +253,11 @@ fn a_rebuild_begins_only_as_far_as_it_has_room() {
     };
     assert_eq!([2000, 400, 100].map(outcome), [(10, 0), (3, 0), (0, 10)]);
 }
+
+#[test]
+fn a_move_to_a_failed_disk_goes_back_even_to_a_full_one() {
+    let stuck = view(&[Active; 4], &[(&[1, 2, 3], &[1, 2, 4])]);
+    let full = filled(&stuck, &[0; 4]);
+    let liveness = |node: NodeId| Some(NodeLiveness { disk_failed: node.0 == 4, ..full(node)? });
+    assert_eq!(targets_by(&stuck, &liveness), [(0, vec![1, 2, 3])]);
+}
