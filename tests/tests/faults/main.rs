@@ -20,6 +20,7 @@ mod disks;
 mod freezes;
 mod groups;
 mod growth;
+mod idle_disks;
 mod kills;
 mod logs;
 mod mounts;

@@ -40,7 +40,7 @@ impl Image {
     /// The same with so many bytes, which take space only once they are written.
     pub(crate) fn sized(at: PathBuf, bytes: u64) -> Image {
         let mount = Image::blank(at, bytes);
-        run("mkfs.ext4", &["-q", "-F", text(&mount.image)]);
+        run("mkfs.ext4", &["-q", "-F", "-E", "lazy_itable_init=0", text(&mount.image)]);
         mount.mount();
         mount
     }
@@ -85,6 +85,15 @@ impl Image {
         std::fs::write(&trigger, "1").unwrap_or_else(|error| panic!("{}: {error}", trigger.display()));
         let refused = std::fs::write(self.at.join("probe"), "").expect_err("it is read-only");
         assert_eq!(refused.kind(), std::io::ErrorKind::ReadOnlyFilesystem);
+    }
+
+    /// How many sectors its device has read and written, once all that is dirty is written.
+    pub(crate) fn sectors(&self) -> [u64; 2] {
+        run("sync", &["--file-system", text(&self.at)]);
+        let stat = std::fs::read_to_string(format!("/sys/block/{}/stat", self.device())).expect("a device");
+        [2, 6].map(|field| {
+            stat.split_whitespace().nth(field).and_then(|count| count.parse().ok()).expect("a count")
+        })
     }
 
     /// Lets it fail altogether.

@@ -24,7 +24,7 @@ use esker_node::node_network::{Credentials, Others};
 use esker_node::open_stores::World;
 use esker_node::probe::ConsoleProbe;
 use esker_node::root::{self, Agreement, OwnKeys};
-use esker_node::settings::{Beginning, Disks, Settings, SharedDevice};
+use esker_node::settings::{Beginning, Disks, IdleDisks, Settings, SharedDevice};
 use esker_node::start_error::StartError;
 use esker_node::started_node::KeyReport;
 use esker_rpc::Proposer;
@@ -48,6 +48,8 @@ const CHOICE_PAUSE: Duration = Duration::from_millis(100);
 /// How long the banner waits for the remaining disks of a new store, and of one that exists.
 const FORMING_TIMEOUT: Duration = Duration::from_secs(40);
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a request waits for disks that may be spinning up: a little less than they have until they count as failed.
+const SPIN_UP: Duration = Duration::from_secs(25);
 
 /// What the process gives to the nodes of its disks.
 pub(crate) struct ProcessParts {
@@ -177,7 +179,8 @@ impl DiskNodes {
             }
         });
         let proposer = Proposer::new(switch.clone(), switch.clone(), world.random.clone());
-        let blobs = ReplicatedStore::new(proposer, views, storage, sink, StoreOptions::default());
+        let blobs =
+            ReplicatedStore::new(proposer, views, storage, sink, store_options(&self.machine.settings));
         let backend = Backend {
             metadata: switch.clone(),
             blobs: Arc::new(blobs.with_erasure_memory(world.erasure_memory.clone())),
@@ -269,4 +272,12 @@ fn merged(one: KeyReport, other: KeyReport) -> KeyReport {
         (ring, other) => ring.or(other),
     };
     report
+}
+
+fn store_options(settings: &Settings) -> StoreOptions {
+    let mut options = StoreOptions::default();
+    if settings.disks.as_ref().is_some_and(|disks| disks.idle == IdleDisks::MaySpinDown) {
+        (options.read.stall, options.write.stall, options.write.linger) = (SPIN_UP, SPIN_UP, SPIN_UP);
+    }
+    options
 }

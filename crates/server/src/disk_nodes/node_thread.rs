@@ -5,7 +5,7 @@
 use super::local_node::{LocalNode, Serving};
 use super::machine::{Machine, Occasion};
 use super::siblings::SiblingDial;
-use super::watchdog::Watchdog;
+use super::watchdog::{Calls, Watchdog, Watched};
 use crate::restart::IndexAtStart;
 use esker_env::OsDisk;
 use esker_kv::Engine;
@@ -13,7 +13,7 @@ use esker_node::blob_index;
 use esker_node::node_network::Others;
 use esker_node::open_stores::{Words, World};
 use esker_node::root::{self, Agreement};
-use esker_node::settings::Settings;
+use esker_node::settings::{IdleDisks, Settings};
 use esker_node::start_error::StartError;
 use esker_node::started_node::StartedNode;
 use esker_node::stop;
@@ -94,11 +94,15 @@ impl NodeThread {
     }
 
     fn run(self, runtime: Runtime) {
+        let calls = Arc::<Calls>::default();
         // A handle of its own, so that its count shows whether the log or the segments are still open.
-        let world = World { disk: Arc::new(OsDisk), ..self.machine.world.clone() };
+        let world = World {
+            disk: Arc::new(Watched { inner: OsDisk, calls: calls.clone() }),
+            ..self.machine.world.clone()
+        };
         let index = IndexAtStart::read(&self.settings);
         let (mut held, cut_off) = (Held::default(), self.cut_off.clone().drop_guard());
-        let live = || runtime.block_on(self.cut_off.run_until_cancelled(self.live(&world, &mut held)));
+        let live = || runtime.block_on(self.cut_off.run_until_cancelled(self.live(&world, calls, &mut held)));
         // The watchdog would go on reporting a sound disk, so a panic must end the node like any other failure.
         let result = catch_unwind(AssertUnwindSafe(live))
             .unwrap_or_else(|_| Some(Err(StartError::Disk(PANICKED.to_owned()))));
@@ -118,9 +122,11 @@ impl NodeThread {
         wait_until(|| Arc::strong_count(&world.disk) == 1);
     }
 
-    async fn live(&self, world: &World, held: &mut Held) -> Result<(), StartError> {
+    async fn live(&self, world: &World, calls: Arc<Calls>, held: &mut Held) -> Result<(), StartError> {
         let closing = &self.machine.closing;
-        let Some(started) = closing.run_until_cancelled(self.start(world, held)).await else { return Ok(()) };
+        let Some(started) = closing.run_until_cancelled(self.start(world, calls, held)).await else {
+            return Ok(());
+        };
         started?;
         if let Some(started) = &held.started {
             let node = &started.node;
@@ -138,7 +144,7 @@ impl NodeThread {
         }
     }
 
-    async fn start(&self, world: &World, held: &mut Held) -> Result<(), StartError> {
+    async fn start(&self, world: &World, calls: Arc<Calls>, held: &mut Held) -> Result<(), StartError> {
         let NodeThread { machine, occasion, settings, cut_off, events } = self;
         let attachment = Attachment::Disk(DiskAttachment {
             credentials: machine.credentials.clone(),
@@ -157,7 +163,7 @@ impl NodeThread {
             swept.map_err(|error| StartError::Disk(error.to_string()))?;
         }
         let _ = events.send(Event::Opened(id)).await;
-        self.start_watchdog(world).map_err(StartError::Runtime)?;
+        self.start_watchdog(world, calls).map_err(StartError::Runtime)?;
         unjoined_node.dial = Arc::new(SiblingDial {
             nodes: machine.nodes.clone(),
             switchboard: machine.switchboard.clone(),
@@ -200,15 +206,16 @@ impl NodeThread {
         Ok(())
     }
 
-    fn start_watchdog(&self, world: &World) -> io::Result<()> {
+    fn start_watchdog(&self, world: &World, calls: Arc<Calls>) -> io::Result<()> {
         let (disk, dir) = (world.disk.clone(), self.settings.data_dirs.system.clone());
         let (known, events) = (self.machine.known.subscribe(), self.events.clone());
+        let idle = self.machine.settings.disks.as_ref().map_or(IdleDisks::Probed, |disks| disks.idle);
         let report = move |round: Result<(), String>| {
             let failed = |why| Event::Ended(End::Failed(StartError::Disk(why)));
             events.blocking_send(round.map_or_else(failed, |()| Event::Alive)).is_ok()
         };
         let thread = std::thread::Builder::new().name("disk-watchdog".to_owned());
-        thread.spawn(move || Watchdog::new(disk, dir, known).run(report)).map(drop)
+        thread.spawn(move || Watchdog::new(disk, calls, idle, dir, known).run(report)).map(drop)
     }
 
     /// Keeps root keys that are in force in every disk's file, which may be the only place where their owner can read them.
