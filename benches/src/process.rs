@@ -91,6 +91,11 @@ impl Process {
         Ok(Process { child, dir: Some(dir), s3, console: None })
     }
 
+    /// Its process id.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Where it serves S3.
     pub fn s3(&self) -> SocketAddr {
         self.s3

@@ -60,6 +60,13 @@ impl Args {
         self.filters.is_empty() || self.filters.iter().any(|filter| name.contains(filter.as_str()))
     }
 
+    fn disks(&self) -> peers::Disks {
+        match self.filters.iter().any(|filter| filter.starts_with("spinning")) {
+            true => peers::Disks::AlsoSpinning,
+            false => peers::Disks::Scratch,
+        }
+    }
+
     fn publish(&self, text: &str) -> Result<(), Box<dyn Error>> {
         print!("{text}");
         save(self.out.as_deref(), text)
@@ -79,7 +86,7 @@ fn main() -> ExitCode {
 
 fn run(args: &Args) -> Result<ExitCode, Box<dyn Error>> {
     if args.peers && !args.isolated {
-        let mut again = peers::isolated(&std::env::current_exe()?);
+        let mut again = peers::isolated(&std::env::current_exe()?, args.disks());
         let error = again.arg("--isolated").args(std::env::args_os().skip(1)).exec();
         return Err(format!("could not run unshare, of util-linux: {error}").into());
     }
@@ -110,10 +117,11 @@ async fn beside_peers(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Err
                 .into(),
         );
     }
-    let report = peers::compare(cx, |name| args.chooses(name), |name| eprintln!("{name}")).await?;
+    let report =
+        peers::compare(cx, args.disks(), |name| args.chooses(name), |name| eprintln!("{name}")).await?;
     if report.is_empty() {
         return Err(format!(
-            "no load's name contains {:?}; try 'one node', 'PUT 16 MiB' or mixed",
+            "no load's name contains {:?}; try 'one node', 'PUT 16 MiB', spinning or mixed",
             args.filters
         )
         .into());

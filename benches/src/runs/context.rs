@@ -15,6 +15,7 @@ const CLAIM_PORT: u16 = 9098;
 const S3_PORT: u16 = 9000;
 const CONSOLE_PORT: u16 = 9001;
 const CLUSTER_PORT: u16 = 9100;
+const ANY_PORTS: [&str; 4] = ["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"];
 
 /// Why a scenario ended early.
 #[derive(Debug, thiserror::Error)]
@@ -92,6 +93,20 @@ impl Context {
     pub fn esker_with(&self, dir: PathBuf, flags: &[&str]) -> Result<Process, RunError> {
         let mut command = lone_server(&self.esker, &dir);
         command.args(flags);
+        Ok(Process::start(command, Some(dir))?)
+    }
+
+    /// A server at 4+2 on these data disks, with three index disks in the scratch directory.
+    pub fn esker_on_disks(&self, disks: &[PathBuf]) -> Result<Process, RunError> {
+        let (dir, mut command) = (self.directory()?, diskless_server(&self.esker));
+        for index_disk in ["ssd1", "ssd2", "ssd3"].map(|name| dir.join(name)) {
+            OsDisk.create_dir_all(&index_disk)?;
+            command.arg("--index-disk").arg(index_disk);
+        }
+        for disk in disks {
+            command.arg("--disk").arg(disk);
+        }
+        command.args(["--erasure", "4+2", "--allow-shared-device", "true"]).args(ANY_PORTS);
         Ok(Process::start(command, Some(dir))?)
     }
 
@@ -187,15 +202,21 @@ fn member(binary: &Path, dir: &Path, host: Ipv4Addr) -> Command {
 }
 
 fn server(binary: &Path, dir: &Path) -> Command {
+    let mut command = diskless_server(binary);
+    command.arg("--data-dir").arg(dir);
+    command
+}
+
+fn diskless_server(binary: &Path) -> Command {
     let mut command = program(binary);
-    command.arg("server").arg("--data-dir").arg(dir).args(["--region", REGION]);
+    command.args(["server", "--region", REGION]);
     command.env("ESKER_ROOT_ACCESS_KEY", ACCESS_KEY).env("ESKER_ROOT_SECRET_KEY", SECRET_KEY);
     command
 }
 
 fn lone_server(binary: &Path, dir: &Path) -> Command {
     let mut command = server(binary, dir);
-    command.args(["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]);
+    command.args(ANY_PORTS);
     command
 }
 

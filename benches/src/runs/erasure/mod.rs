@@ -49,7 +49,7 @@ impl Store {
     }
 
     /// Waits until each node codes uploads, which needs an answer from all others first.
-    async fn await_coding(&self) -> Result<(), RunError> {
+    pub(super) async fn await_coding(&self) -> Result<(), RunError> {
         for node in &self.0 {
             let codes = async || Ok(probe(node).await? && metric(node, CODED_ON_ARRIVAL).await? > 0.0);
             until("a node to code uploads", codes).await?;

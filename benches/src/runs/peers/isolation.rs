@@ -9,10 +9,19 @@ use std::process::Command;
 /// Where the other stores listen: an address reserved for documentation (RFC 5737).
 pub(super) const HOST: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 
-/// Runs a program in a new namespace. That needs no root where user namespaces are allowed.
-pub fn isolated(program: &Path) -> Command {
+/// The disks that a comparison may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disks {
+    /// That of the scratch directory. This needs no root where user namespaces are allowed.
+    Scratch,
+    /// Emulated spinning disks too. Only the real root can mount them.
+    AlsoSpinning,
+}
+
+/// Runs a program in a new namespace.
+pub fn isolated(program: &Path, disks: Disks) -> Command {
     let mut command = Command::new("unshare");
-    command.args(["--map-root-user", "--net"]).arg(program);
+    command.args([if disks == Disks::Scratch { "--map-root-user" } else { "--mount" }, "--net"]).arg(program);
     command
 }
 

@@ -24,6 +24,10 @@ enum Request {
     Get,
     /// Of each object once, after the store's files were dropped from the page cache.
     UncachedGet,
+    /// Of the first page of those objects, up to 1,000.
+    List,
+    /// The same once, after the store's files were dropped from the page cache.
+    UncachedList,
 }
 
 #[derive(Debug)]
@@ -36,7 +40,7 @@ pub(super) struct Load {
 }
 
 /// In the order of their sizes. GETs come first, while the stores are idle.
-pub(super) const LOADS: [Load; 12] = {
+const LOADS: [Load; 12] = {
     const fn load(request: Request, size: usize, clients: usize, targets: [Option<f64>; 3]) -> Load {
         Load { request, size, clients, targets }
     }
@@ -56,12 +60,28 @@ pub(super) const LOADS: [Load; 12] = {
     ]
 };
 
+/// On spinning disks, in the same order.
+const SPINNING_LOADS: [Load; 5] = {
+    const fn load(request: Request, size: usize, clients: usize, target: f64) -> Load {
+        Load { request, size, clients, targets: [Some(target), None, None] }
+    }
+    [
+        load(Request::List, 4 * KIB, 4, 10.0),
+        load(Request::UncachedList, 4 * KIB, 1, 10.0),
+        load(Request::Put, 4 * KIB, 16, 10.0),
+        load(Request::UncachedGet, 16 * MIB, 4, 1.0),
+        load(Request::Put, 16 * MIB, 4, 1.0),
+    ]
+};
+
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let request = match self.request {
             Request::Put => "PUT",
             Request::Get => "GET",
             Request::UncachedGet => "uncached GET",
+            Request::List => "list of objects of",
+            Request::UncachedList => "uncached list of objects of",
         };
         let plural = if self.clients == 1 { "" } else { "s" };
         write!(f, "{request} {}, {} client{plural}", texts::size(self.size), self.clients)
@@ -69,6 +89,10 @@ impl fmt::Display for Load {
 }
 
 impl Load {
+    pub(super) fn of(setup: Setup) -> &'static [Load] {
+        if setup == Setup::Spinning { &SPINNING_LOADS } else { &LOADS }
+    }
+
     /// Lets the stores take turns.
     pub(super) async fn measure(
         &self,
@@ -113,7 +137,7 @@ impl Load {
 
     fn target(&self, setup: Setup, role: Role) -> Option<f64> {
         match (role, setup) {
-            (Role::Esker, Setup::OneNode) => self.targets[0],
+            (Role::Esker, Setup::OneNode | Setup::Spinning) => self.targets[0],
             (Role::Esker, Setup::ThreeNodes) => self.targets[1],
             (Role::Replicas, _) => self.targets[2],
             (Role::Baseline | Role::Peer, _) => None,
@@ -149,7 +173,13 @@ impl Load {
         // The factor is a prime above any number of objects, so each object comes once before any comes again.
         let get = |number: u64| Call::get(read_path(number * 104_729 % objects));
         let reader = store.subject(Work { length: Some(self.size as u64), ..Work::new(&get) });
+        let list = |_| Call::get("/bench").query("list-type=2&prefix=read-");
         let turn = match self.request {
+            Request::List => store.subject(Work::new(&list)).turn(cx, self.clients).await?,
+            Request::UncachedList => {
+                store.evict()?;
+                store.subject(Work::new(&list)).run(self.clients, Until::Requests(1)).await?
+            }
             Request::Put => store.subject(Work::new(&put)).turn(cx, self.clients).await?,
             Request::Get => reader.turn(cx, self.clients).await?,
             Request::UncachedGet => {

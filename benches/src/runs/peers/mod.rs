@@ -7,13 +7,14 @@ mod loads;
 mod mixed;
 mod others;
 mod report;
+mod spinning;
 mod stores;
 
-pub use isolation::{isolated, set_up_network};
+pub use isolation::{Disks, isolated, set_up_network};
 pub use report::Report;
 
 use super::context::{Context, RunError};
-use loads::{LOADS, Load};
+use loads::Load;
 use others::Peer;
 use stores::Setup;
 
@@ -29,6 +30,7 @@ pub fn is_any_installed() -> bool {
 /// A store did not start, or failed a request.
 pub async fn compare(
     cx: &Context,
+    disks: Disks,
     chosen: impl Fn(&str) -> bool,
     progress: impl Fn(&str),
 ) -> Result<Report, RunError> {
@@ -39,9 +41,11 @@ pub async fn compare(
         peers.extend(version.is_some().then_some(peer));
         report.versions.push((peer.name(), version));
     }
-    for setup in [Setup::OneNode, Setup::ThreeNodes] {
+    for setup in
+        Setup::ALL.into_iter().filter(|setup| *setup != Setup::Spinning || disks == Disks::AlsoSpinning)
+    {
         let name = |load: &Load| format!("{}: {load}", setup.name());
-        let loads: Vec<&Load> = LOADS.iter().filter(|load| chosen(&name(load))).collect();
+        let loads: Vec<&Load> = Load::of(setup).iter().filter(|load| chosen(&name(load))).collect();
         // Loads of one size share their stores, which take long to start.
         for loads in loads.chunk_by(|one, other| one.size == other.size) {
             let stores = stores::start(cx, setup, loads[0].size, &peers).await?;

@@ -78,15 +78,29 @@ pub(super) fn minio(cx: &Context, nodes: usize) -> Result<Vec<Process>, RunError
     };
     let mut processes = Vec::new();
     for (address, dir) in &places {
-        let mut server = command("minio", dir);
-        server.args(["server", "--address", &address.to_string()]).args(places.iter().map(drive));
-        server.envs([("MINIO_ROOT_USER", ACCESS_KEY), ("MINIO_ROOT_PASSWORD", SECRET_KEY)]);
-        server.envs([("MINIO_UPDATE", "off"), ("MINIO_CALLHOME_ENABLE", "off"), ("MINIO_BROWSER", "off")]);
-        // Otherwise it refuses drives on the root file system.
-        server.env("MINIO_CI_CD", "1");
+        let mut server = minio_server(dir, *address);
+        server.args(places.iter().map(drive));
         processes.push(Process::spawn(server, dir.clone(), *address)?);
     }
     Ok(processes)
+}
+
+/// One node with these drives, two of them for parity.
+pub(super) fn minio_on_disks(cx: &Context, drives: &[PathBuf]) -> Result<Process, RunError> {
+    let (address, dir) = (address(), std::path::absolute(cx.directory()?)?);
+    let mut server = minio_server(&dir, address);
+    server.args(drives).env("MINIO_STORAGE_CLASS_STANDARD", "EC:2");
+    Ok(Process::spawn(server, dir, address)?)
+}
+
+fn minio_server(dir: &Path, address: SocketAddr) -> Command {
+    let mut server = command("minio", dir);
+    server.args(["server", "--address", &address.to_string()]);
+    server.envs([("MINIO_ROOT_USER", ACCESS_KEY), ("MINIO_ROOT_PASSWORD", SECRET_KEY)]);
+    server.envs([("MINIO_UPDATE", "off"), ("MINIO_CALLHOME_ENABLE", "off"), ("MINIO_BROWSER", "off")]);
+    // Otherwise it refuses drives on the root file system.
+    server.env("MINIO_CI_CD", "1");
+    server
 }
 
 /// Master, volume server, filer and gateway in one process.

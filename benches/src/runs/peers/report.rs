@@ -1,6 +1,7 @@
 //! What a comparison measured, as Markdown.
 
 use super::mixed::{Mixed, RATE};
+use super::spinning;
 use super::stores::{Role, Setup};
 use crate::row::grouped;
 use crate::sample::{Series, millis};
@@ -49,6 +50,7 @@ impl Comparison {
     fn rate(&self, of: &Figures) -> String {
         match self.size as f64 / MIB {
             mebibytes if mebibytes >= 1.0 => format!("{} MiB/s", grouped(of.series.rate() * mebibytes)),
+            _ if of.series.rate() < 10.0 => format!("{:.2}/s", of.series.rate()),
             _ => format!("{}/s", grouped(of.series.rate())),
         }
     }
@@ -87,8 +89,9 @@ impl Report {
         };
         let versions = self.versions.iter().map(version).collect::<Vec<_>>().join(", ")
             + ". Only MinIO runs on three nodes.\n";
-        let sections =
-            [versions, self.rates(Setup::OneNode), self.rates(Setup::ThreeNodes), self.tails(), self.costs()];
+        let [one_node, three_nodes, spinning] = Setup::ALL.map(|setup| self.rates(setup));
+        let caveat = if spinning.is_empty() { String::new() } else { spinning::caveat() };
+        let sections = [versions, one_node, three_nodes, spinning, caveat, self.tails(), self.costs()];
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
@@ -114,7 +117,7 @@ impl Report {
     }
 
     fn costs(&self) -> String {
-        let comparisons = [Setup::OneNode, Setup::ThreeNodes].into_iter().flat_map(|setup| self.of(setup));
+        let comparisons = Setup::ALL.into_iter().flat_map(|setup| self.of(setup));
         let rows = comparisons.flat_map(|found| found.figures.iter().map(|of| found.costs(of))).collect();
         match table(
             &["load", "store", "p99, ms", "CPU per request, ms", "memory, MiB", "disk per byte"],

@@ -1,6 +1,7 @@
 //! The stores that take turns, each with a bucket, and what they occupy.
 
 use super::others::{self, Peer, Sockets};
+use super::spinning::SpinningDisks;
 use crate::client::connection::Connection;
 use crate::client::drive::{Until, Work};
 use crate::client::setup::{enable_versioning, make_bucket};
@@ -15,27 +16,33 @@ use esker_types::Code;
 use http::Method;
 use rustix::fs::{Advice, Mode, OFlags};
 use std::cell::Cell;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::rc::Rc;
 use std::time::Duration;
 
 /// A store has settled once it is nearly idle for so long. Some never are, so the wait is bounded.
 const SETTLE_STEP: Duration = Duration::from_millis(100);
 const SETTLE_STEPS_MAX: u32 = 20;
 
-/// How many nodes each store has.
+/// The nodes and disks of each store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Setup {
     OneNode,
     /// At 2+1, beside MinIO only.
     ThreeNodes,
+    /// One node on emulated spinning disks, beside MinIO only.
+    Spinning,
 }
 
 impl Setup {
+    pub(super) const ALL: [Setup; 3] = [Setup::OneNode, Setup::ThreeNodes, Setup::Spinning];
+
     pub(super) fn name(self) -> &'static str {
         match self {
             Setup::OneNode => "one node",
             Setup::ThreeNodes => "three nodes",
+            Setup::Spinning => "spinning disks",
         }
     }
 }
@@ -62,6 +69,8 @@ pub(super) struct Store {
     /// Whether it has the objects that GETs read.
     pub(super) is_filled: Cell<bool>,
     _sockets: Sockets,
+    /// Its directories on spinning disks, which are unmounted after the processes have ended.
+    spinning: Option<(Vec<PathBuf>, Rc<SpinningDisks>)>,
 }
 
 /// Starts the stores for objects of a size.
@@ -71,6 +80,9 @@ pub(super) async fn start(
     size: usize,
     peers: &[Peer],
 ) -> Result<Vec<Store>, RunError> {
+    if setup == Setup::Spinning {
+        return start_spinning(cx, peers).await;
+    }
     let mut stores = vec![Store::new("Esker", Role::Esker, esker(cx, setup, CODED).await?)];
     if setup == Setup::ThreeNodes && size as u64 >= Code::BLOB_BYTES_MIN {
         stores.push(Store::new("Esker, replicas", Role::Replicas, esker(cx, setup, REPLICATED).await?));
@@ -83,7 +95,7 @@ pub(super) async fn start(
         store.processes = match (peer, setup) {
             (Peer::Minio, Setup::OneNode) => others::minio(cx, 1)?,
             (Peer::Minio, Setup::ThreeNodes) => others::minio(cx, 3)?,
-            (_, Setup::ThreeNodes) => continue,
+            (_, Setup::ThreeNodes | Setup::Spinning) => continue,
             (Peer::Garage, _) => vec![others::garage(cx).await?],
             (Peer::Seaweedfs, _) => {
                 let process;
@@ -94,6 +106,24 @@ pub(super) async fn start(
         store.await_service(peer).await?;
         stores.push(store);
     }
+    Ok(stores)
+}
+
+async fn start_spinning(cx: &Context, peers: &[Peer]) -> Result<Vec<Store>, RunError> {
+    let disks = Rc::new(SpinningDisks::create(cx)?);
+    let dirs = disks.directories("esker")?;
+    let esker = erasure::Store(vec![cx.esker_on_disks(&dirs)?]);
+    make_bucket(esker.0[0].s3(), "bench").await?;
+    esker.await_coding().await?;
+    let mut stores =
+        vec![Store { spinning: Some((dirs, disks.clone())), ..Store::new("Esker", Role::Esker, esker.0) }];
+    if peers.contains(&Peer::Minio) {
+        let dirs = disks.directories("minio")?;
+        let minio = Store::new(Peer::Minio.name(), Role::Peer, vec![others::minio_on_disks(cx, &dirs)?]);
+        minio.await_service(Peer::Minio).await?;
+        stores.push(Store { spinning: Some((dirs, disks.clone())), ..minio });
+    }
+    stores.iter().flat_map(|store| &store.processes).try_for_each(|process| disks.throttle(process))?;
     Ok(stores)
 }
 
@@ -109,7 +139,7 @@ async fn esker(cx: &Context, setup: Setup, flags: &[&str]) -> Result<Vec<Process
 impl Store {
     fn new(name: &'static str, role: Role, processes: Vec<Process>) -> Store {
         let (bodies, is_filled, _sockets) = Default::default();
-        Store { name, role, processes, bodies, is_filled, _sockets }
+        Store { name, role, processes, bodies, is_filled, _sockets, spinning: None }
     }
 
     /// Creates the bucket, and waits until every node stores objects in it.
@@ -148,7 +178,8 @@ impl Store {
     }
 
     fn dirs(&self) -> Vec<&Path> {
-        self.processes.iter().filter_map(Process::dir).collect()
+        let spinning = self.spinning.iter().flat_map(|(dirs, _)| dirs).map(PathBuf::as_path);
+        self.processes.iter().filter_map(Process::dir).chain(spinning).collect()
     }
 
     /// Lets it finish what it has put off, which would otherwise slow down the next store's turn.
@@ -159,7 +190,7 @@ impl Store {
     }
 
     fn flush(&self) -> Result<(), RunError> {
-        output(Command::new("sync").arg("--file-system").args(self.dirs().first())).map(drop)
+        output(Command::new("sync").arg("--file-system").args(self.dirs())).map(drop)
     }
 
     /// Drops its files from the page cache.
