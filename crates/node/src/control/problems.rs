@@ -110,7 +110,8 @@ fn of_writes(status: &Status) -> Vec<String> {
             || disks::is_out_of_use(status, &node.address)
             || node.disk.as_ref().is_some_and(|disk| disk.retired)
     };
-    if unwritable > 0 && !problems.is_empty() && !taking_part(status).any(is_out) {
+    let mut storing = taking_part(status).filter(|node| node.disk.is_some() || node.placement_groups > 0);
+    if unwritable > 0 && !problems.is_empty() && !storing.any(is_out) {
         // A full disk allocates nothing more, but still fills its open segment.
         problems.push(format!(
             "{unwritable} of {placement_groups} placement groups have no write quorum with room: their uploads are refused, \

@@ -93,7 +93,10 @@ impl SpaceWatch {
         let forecast = status.forecast.unwrap_or_default();
         self.set(ROOM_BYTES, forecast.room_bytes as f64);
         self.set(GROWTH, forecast.growth_bytes_per_day as f64);
-        let is_short = status.redundancy.as_ref().is_some_and(|found| found.rebuild_room_is_short);
+        // A full store has no margin left to lower, but its alert must not end.
+        let is_short = status.redundancy.as_ref().is_some_and(|found| {
+            found.rebuild_room_is_short || found.copies > 1 && status.disks_needed.is_some()
+        });
         self.set(REBUILD_ROOM_SHORT, f64::from(is_short || status.data.without_room > 0));
     }
 
