@@ -104,15 +104,17 @@ impl Group {
     }
 
     /// Whether this leader has no majority without followers that are exhausted. A follower can't pick among entries: once data
-    /// has filled its disk, it refuses the deletions behind that data, too.
-    pub(super) fn depends_on_exhausted(&self) -> bool {
+    /// has filled its disk, it refuses the deletions behind that data, too. Those silent for over `patience` don't count.
+    pub(super) fn depends_on_exhausted(&self, patience: Duration) -> bool {
         let exhausted = self.parts.conditions.exhausted();
         !exhausted.is_empty()
             && self.observe().look(|metrics| {
                 let voters = || metrics.membership_config.voter_ids().map(NodeId);
                 let answers = |node: &NodeId| {
                     *node == self.node()
-                        || silence(*node, metrics).is_some_and(|silence| silence <= self.silence_max())
+                        || silence(*node, metrics)
+                            .or_else(|| self.followers().known_for(*node))
+                            .is_none_or(|silence| silence <= patience)
                 };
                 let (short, roomy): (Vec<_>, Vec<_>) =
                     voters().filter(answers).partition(|node| exhausted.contains(node));

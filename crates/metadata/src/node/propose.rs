@@ -15,6 +15,9 @@ use tokio::time::Instant;
 use crate::node::{Group, NotDone, Trace, forward};
 use crate::types::{Applied, CommandBytes};
 
+/// A follower is not waited for once it has been silent for so many times the usual limit.
+const LASTING_SILENCES: u32 = 3;
+
 impl Group {
     /// Proposes a command if this replica leads. `encoded` is the command, but for the proposal's time, which is set here.
     pub(crate) async fn propose_here(&self, command: &Command, encoded: Bytes) -> Result<Outcome, NotDone> {
@@ -34,8 +37,14 @@ impl Group {
             let full = NotDone::Failed(MetadataError::Full);
             return Err(if self.others_have_room() { NotDone::NotLeader(Trace::None) } else { full });
         }
-        if command.body.adds_data() && self.depends_on_exhausted() {
-            return Err(NotDone::Failed(MetadataError::Full));
+        if command.body.adds_data() && self.depends_on_exhausted(self.silence_max()) {
+            // The command waits for a follower with room that may only be slow.
+            let is_lasting = self.depends_on_exhausted(self.silence_max() * LASTING_SILENCES);
+            return Err(if is_lasting {
+                NotDone::Failed(MetadataError::Full)
+            } else {
+                NotDone::NotLeader(Trace::None)
+            });
         }
         // What is left of the engine's room is for deletions and the cluster's own commands.
         if command.body.adds_data()
@@ -81,7 +90,7 @@ impl Group {
 
     /// The command as it is logged while the disk is below its reserve, so that deleting frees space (undo 3).
     fn without_traces(&self, command: &Command) -> Option<Bytes> {
-        if (self.has_room_for_data() && !self.depends_on_exhausted())
+        if (self.has_room_for_data() && !self.depends_on_exhausted(self.silence_max() * LASTING_SILENCES))
             || self.rows().level() < FormatLevel::Four
         {
             return None;
