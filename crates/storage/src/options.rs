@@ -3,6 +3,7 @@
 use crate::datadir::DataDir;
 use esker_env::{Clock, Disk, DiskSpace, Random};
 use esker_kv::{Engine, Reserve, scale_to_disk};
+use esker_types::CHUNK_BYTES;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -79,7 +80,9 @@ impl StorageOptions {
     pub(crate) fn reserved_bytes(&self, space: DiskSpace) -> u64 {
         // A file grows by steps, and keeps a reserve for deletions behind them.
         let step = self.allocate_bytes.saturating_add(2 * self.delete_reserve_bytes);
-        self.free_space.bytes(space).saturating_add(step).min(space.available_bytes)
+        // A blob that is refused halfway gives its space back, and the disk must still count as full. Only tests have smaller segments.
+        let blob = if self.segment_bytes > CHUNK_BYTES { CHUNK_BYTES } else { 0 };
+        self.free_space.bytes(space).saturating_add(step).saturating_add(blob).min(space.available_bytes)
     }
 }
 
