@@ -39,6 +39,24 @@ pub fn put(server: &impl Serves, bucket: &str, numbers: Range<usize>) {
     });
 }
 
+/// Writes objects with this body until the store is full, and returns the numbers of those that it took.
+pub fn put_until_full(server: &impl Serves, bucket: &str, body: &[u8]) -> Vec<usize> {
+    const ROUND: usize = 128;
+    let mut stored = Vec::new();
+    for first in (0..100_000).step_by(ROUND) {
+        let taken = parallel::map(server, ROUND, |connection, offset| {
+            // A refusal may close the connection before the body is sent.
+            let reply = connection.exchange(request("PUT", bucket, first + offset).body(body)).ok()?;
+            (reply.status == 200).then_some(first + offset)
+        });
+        if taken.iter().all(Option::is_none) {
+            return stored;
+        }
+        stored.extend(taken.into_iter().flatten());
+    }
+    panic!("the store does not fill up");
+}
+
 /// Deletes them, a hundred with each request.
 pub fn delete(server: &impl Serves, bucket: &str, numbers: impl Iterator<Item = usize>) {
     let objects: Vec<String> =

@@ -1,9 +1,13 @@
 //! A node whose disk is full.
 
-use e2e::cluster::Options;
+use crate::mounts::Image;
+use e2e::bucket::{Bucket, State};
+use e2e::cluster::{Cluster, Options, PATIENCE};
+use e2e::payload;
 use e2e::report::by_length;
 use e2e::server::scratch_dir;
 use e2e::small_disk::SmallDisk;
+use e2e::small_objects::{delete, put_until_full};
 use e2e::trial::Trial;
 use tempfile::TempDir;
 
@@ -50,4 +54,39 @@ fn a_node_whose_disk_is_full_to_the_last_byte_stops_nobody_and_recovers_with_spa
         trial.calm(10);
     }
     trial.finish().await_replicated(0);
+}
+
+/// On ext4, where an allocation that fails keeps what it got.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the scenarios fill a single small disk"]
+async fn a_store_of_full_small_disks_gets_another_and_none_of_them_fails() {
+    let root = scratch_dir();
+    let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(3).data(root.path().to_owned()));
+    let _disks = [1, 2, 3, 4].map(|disk| Image::sized(cluster.node(0).disk(disk), 320 << 20));
+    cluster.node_mut(0).start();
+    cluster.await_healthy();
+    let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
+    let (large, small) = (payload::bytes(1, 4_000_000), payload::bytes(3, 200_000));
+    for key in ["a", "b", "c"] {
+        bucket.put(key, &large).await;
+    }
+    let stored = put_until_full(cluster.node(0), &bucket.name, &small);
+    assert!(stored.len() > 100, "only {} objects fit: {}", stored.len(), cluster.node(0).logs());
+
+    assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
+    cluster.node_mut(0).set_disks(4);
+    cluster.node_mut(0).start();
+    let added = cluster.node(0).disk_address(4);
+    cluster.await_status(0, "the new disk takes its share", PATIENCE, |status| {
+        let blobs = status.active(&added).and_then(|node| node.blobs);
+        if blobs > Some(stored.len() as u64 / 2) { Ok(()) } else { Err(status.to_string()) }
+    });
+    assert!(bucket.get("a").await.expect("stored") == large);
+    for number in &stored {
+        assert!(bucket.get(&format!("object-{number}")).await.expect("stored") == small);
+    }
+    delete(cluster.node(0), &bucket.name, stored.into_iter());
+    let logs = cluster.node(0).logs();
+    assert!(!logs.contains("No space left") && !logs.contains("has failed"), "{logs}");
+    cluster.stop();
 }

@@ -10,11 +10,12 @@ use crate::status::admin;
 use e2e::bucket::{Bucket, State};
 use e2e::http::{self, metric};
 use e2e::payload;
-use e2e::program::run;
+use e2e::program::{esker_aws, run};
 use e2e::request::{Request, path_of};
 use e2e::sdk;
 use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::small_disk::SmallDisk;
+use e2e::small_objects::{OBJECT_BYTES, put_until_full};
 use e2e::wait::eventually;
 
 fn put(server: &Server, bucket: &Bucket, key: &str, body: &[u8]) -> http::Response {
@@ -78,6 +79,52 @@ async fn a_full_disk_refuses_writes_keeps_reads_and_recovers() {
     let bucket = Bucket { client: sdk::client(&server), ..bucket };
     assert_eq!(bucket.rows().await.len(), stored.len() + 2);
     assert!(bucket.get("after").await.expect("stored") == body);
+}
+
+#[tokio::test]
+async fn a_small_disk_that_the_index_has_filled_is_emptied_and_takes_objects_again() {
+    let dir = scratch_dir();
+    let _disk = SmallDisk::at(dir.path());
+    let server = Server::start_in(&dir.path().join("data"), Options::default())
+        .unwrap_or_else(|failure| panic!("{failure}"));
+    let bucket = Bucket::create(&server, State::Unversioned).await;
+    let body = payload::bytes(7, OBJECT_BYTES);
+    let stored = put_until_full(&server, &bucket.name, &body);
+    assert!(stored.len() > 4000, "only {} objects fit: {}", stored.len(), server.logs());
+
+    let first = path_of(&bucket.name, &format!("object-{}", stored[0]));
+    assert!(http::send(&server, Request::new("GET", &first)).body == body);
+    http::send(&server, Request::new("DELETE", &first)).expect_status(204);
+    esker_aws(&server, &["bucket", "empty", &bucket.name, "--yes"]).success();
+    assert!(bucket.rows().await.is_empty());
+    let taken = eventually("the space comes back", Duration::from_secs(120), || {
+        let status = put(&server, &bucket, "after", &body).status;
+        if status == 200 { Ok(()) } else { Err(status.to_string()) }
+    });
+    taken.unwrap_or_else(|why| panic!("{why}"));
+    assert!(!server.logs().contains("No space left"), "{}", server.logs());
+}
+
+#[tokio::test]
+async fn a_node_starts_and_deletes_far_below_its_reserve_and_counts_refused_uploads_by_their_size() {
+    let dir = scratch_dir();
+    let disk = SmallDisk::at(dir.path());
+    let mut server = Server::start_in(&dir.path().join("data"), Options::default())
+        .unwrap_or_else(|failure| panic!("{failure}"));
+    let bucket = Bucket::create(&server, State::Unversioned).await;
+    let body = payload::bytes(7, 20_000);
+    put(&server, &bucket, "kept", &body).expect_status(200);
+    // What earlier releases left free.
+    disk.fill(8 << 20);
+    server.restart();
+    put(&server, &bucket, "refused", &body).expect_error(507, "InsufficientStorage");
+    let garbage = eventually("the upload is discarded", Duration::from_secs(60), || {
+        let told = admin(&server, &["status", "--json"]).success();
+        let status: serde_json::Value = serde_json::from_str(&told).expect("JSON");
+        status["data"]["garbage_bytes"].as_u64().filter(|bytes| *bytes > 0).ok_or(told)
+    });
+    assert!(garbage.unwrap_or_else(|why| panic!("{why}")) <= 20_000);
+    http::send(&server, Request::new("DELETE", &path_of(&bucket.name, "kept"))).expect_status(204);
 }
 
 /// A file system that is mounted on a directory. Dropping it unmounts it.
