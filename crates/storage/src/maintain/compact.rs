@@ -18,10 +18,15 @@ use esker_rpc::StorageError;
 use esker_types::BlobId;
 use std::collections::HashSet;
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// How many fragments are copied between two commits, and how many bytes.
 const BATCH_FRAGMENTS: usize = 256;
 const BATCH_BYTES: u64 = 4 << 20;
+/// Proving that tombstones are no longer needed takes the footer of every older segment. So many are always worth reading, and
+/// so many more for each tombstone; otherwise the tombstones are kept until more have come together.
+const FOOTERS_MIN: usize = 256;
+const FOOTERS_PER_TOMBSTONE: usize = 4;
 
 /// What compacting a segment did.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -73,8 +78,7 @@ pub(crate) async fn compact(
     });
     let tombstones: Vec<Tombstone> = tombstones.collect();
     let count = tombstones.len();
-    let checker = core.clone();
-    let kept = blocking(move || still_needed(&checker, segment, tombstones)).await??;
+    let kept = still_needed(core, segment, tombstones, throttle).await?;
     report.tombstones_dropped = (count - kept.len()) as u64;
     for batch in kept.chunks(BATCH_FRAGMENTS) {
         let tombstones = batch.to_vec();
@@ -124,12 +128,12 @@ async fn copy_live(
         if reserved.is_empty() {
             continue;
         }
-        let copier = core.clone();
+        let (copier, began) = (core.clone(), Instant::now());
         let moves = blocking(move || copy(&copier, reserved)).await??;
         committer.ask(|reply| Request::Moved { moves, reply }).await?;
         metrics::counter!(telemetry::COMPACTED_BYTES).increment(bytes);
         copied += bytes;
-        throttle.pay(bytes).await;
+        core.clients.rest(began, bytes, throttle).await;
     }
     Ok(copied)
 }
@@ -156,10 +160,11 @@ fn copy(core: &Core, reserved: Vec<(Move, Slot)>) -> Result<Vec<(Move, Pin)>, St
 ///
 /// A write that is buried is never copied again, and all of its fragments are in segments up to the tombstone's
 /// horizon. So what those segments list is all there will ever be.
-fn still_needed(
-    core: &Core,
+async fn still_needed(
+    core: &Arc<Core>,
     segment: u64,
     tombstones: Vec<Tombstone>,
+    throttle: &RateLimit,
 ) -> Result<Vec<Tombstone>, StorageError> {
     let Some(horizon) = tombstones.iter().map(|tombstone| tombstone.horizon).max() else {
         return Ok(tombstones);
@@ -172,12 +177,18 @@ fn still_needed(
     }
     let others: Vec<_> =
         core.index.usages().range(..=horizon).map(|(number, usage)| (*number, *usage)).collect();
+    if others.len() > FOOTERS_MIN + asked.len() * FOOTERS_PER_TOMBSTONE {
+        return Ok(tombstones);
+    }
     let mut needed = HashSet::new();
     for (number, usage) in others {
         if number == segment || needed.len() == asked.len() {
             continue;
         }
-        for entry in read_entries(core, number, usage.salt)? {
+        let (reader, began) = (core.clone(), Instant::now());
+        let entries = blocking(move || read_entries(&reader, number, usage.salt)).await??;
+        core.clients.rest(began, 0, throttle).await;
+        for entry in entries {
             if let Record::Fragment(fragment) = entry.record {
                 let key = (fragment.blob, fragment.write);
                 if asked.contains(&key) {

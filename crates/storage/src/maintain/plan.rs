@@ -27,8 +27,15 @@ const OVERHEAD_BYTES: u64 = 3200 << 10;
 const SMALL_MIN: usize = 4;
 /// A segment whose live bytes are below this part of a full one is small: restarts leave such segments.
 const SMALL_PART: u64 = 8;
+/// The tombstones of [`SMALL_MIN`] segments with less than this fit into one.
+const MANY_TOMBSTONES_BYTES: u64 = 1 << 20;
 
 impl SegmentFacts {
+    /// Whether it has too many tombstones for merging to save a file, and little else to gain.
+    pub(super) fn is_full_of_tombstones(&self) -> bool {
+        self.tombstone_bytes >= MANY_TOMBSTONES_BYTES.max(self.dead_bytes())
+    }
+
     /// Disk space that compacting would give back.
     fn dead_bytes(&self) -> u64 {
         self.allocated_bytes.saturating_sub(self.live_bytes + self.tombstone_bytes)
@@ -96,6 +103,12 @@ mod tests {
     fn only_the_oldest_segment_is_compacted_for_its_tombstones() {
         let segments = [facts(4, 100, 20, 80), facts(5, 100, 20, 80)];
         assert_eq!(plan(&segments, 100, Pressure::Low), [4]);
+    }
+
+    #[test]
+    fn many_tombstones_do_not_excuse_a_segment_that_is_mostly_dead() {
+        let segments = [facts(0, 7 << 20, 0, 4 << 20), facts(1, 99 << 20, 0, 4 << 20), facts(2, 7, 0, 4)];
+        assert_eq!(segments.map(|segment| segment.is_full_of_tombstones()), [true, false, false]);
     }
 
     #[test]

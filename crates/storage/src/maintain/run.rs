@@ -38,10 +38,10 @@ pub(crate) async fn run(
     let work = async {
         let core = store.core();
         let throttle = &RateLimit::new(core.options.maintenance_bytes_per_second);
-        let mut stuck = HashSet::new();
+        let (mut stuck, mut last_contents) = (HashSet::new(), None);
         let mut next_round = Duration::ZERO;
         loop {
-            if let Err(error) = compact_planned(store, throttle, &mut stuck).await {
+            if let Err(error) = compact_planned(store, throttle, &mut stuck, &mut last_contents).await {
                 tracing::warn!(%error, "compaction stopped; it is tried again");
             }
             if core.clock.monotonic() >= next_round {
@@ -91,9 +91,15 @@ async fn compact_planned(
     store: &SegmentStore,
     throttle: &RateLimit,
     stuck: &mut HashSet<u64>,
+    last_contents: &mut Option<(u64, u64)>,
 ) -> Result<(), esker_rpc::StorageError> {
-    let facts = store.segment_facts().await?;
+    let mut facts = store.segment_facts().await?;
     publish(store.core(), &facts);
+    let totals = store.core().index.totals();
+    if last_contents.replace((totals.blobs, totals.bytes)) == Some((totals.blobs, totals.bytes)) {
+        // Merging them yields as many again while their tombstones are needed, which would keep an idle disk busy for ever.
+        facts.retain(|segment| !segment.is_full_of_tombstones());
+    }
     for segment in plan(&facts, store.core().options.segment_bytes, super::pressure(store.core()).await?) {
         if !stuck.contains(&segment) && !store.compact_segment(segment, throttle).await?.removed {
             tracing::warn!(segment, "a segment can't be emptied: a blob in it is damaged");

@@ -105,6 +105,19 @@ async fn many_segments() -> (World, SimDisk) {
 }
 
 #[tokio::test]
+async fn one_tombstone_is_not_worth_the_footers_of_all_segments() {
+    let (world, disk) = many_segments().await;
+    world.open().0.delete(&[blob(399)]).await.unwrap();
+    let (store, _) = world.open();
+    let last = store.segment_facts().await.unwrap().pop().unwrap();
+    let before = disk.counters().reads;
+    assert!(store.compact_segment(last.number, &RateLimit::unlimited()).await.unwrap().removed);
+    assert!(last.tombstone_bytes > 0 && disk.counters().reads - before < 10);
+    drop(store);
+    assert_eq!(world.rebuild().1.blobs_added, 399);
+}
+
+#[tokio::test]
 async fn a_start_leaves_the_headers_of_old_segments_to_scrubbing_and_rebuilds() {
     let (world, disk) = many_segments().await;
     let oldest = &world.segment_files()[0];
