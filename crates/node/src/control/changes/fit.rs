@@ -130,9 +130,10 @@ mod tests {
     #[test]
     fn a_drain_needs_room_for_replicas_and_for_the_code_that_follows() {
         assert_eq!(refusal("off", 67, DRAIN), None);
+        // Each of the three hosts that are left has a replica of everything.
         let why = refusal("off", 78, DRAIN).unwrap();
         assert!(
-            why.contains("take 312") && why.contains("is 42") && why.contains("Add 1 disk with"),
+            why.contains("take 312") && why.contains("is 42") && why.contains("Add 3 disks with"),
             "{why}"
         );
         assert_eq!(refusal("auto", 45, DRAIN), None);
