@@ -34,6 +34,9 @@ struct Cli {
     #[arg(long, value_name = "N", requires = "scale", default_value_t = 3)]
     #[arg(value_parser = clap::value_parser!(u16).range(3..))]
     metadata_nodes: u16,
+    /// Have each seed fill disks of random sizes, and then fail, replace, add and drain some.
+    #[arg(long, conflicts_with_all = ["scale", "coverage", "twice", "mutant", "groups", "trace"])]
+    room: bool,
     /// Stop after so many seconds, however many seeds are left.
     #[arg(long, value_name = "SECONDS")]
     within: Option<u64>,
@@ -84,6 +87,7 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     match (cli.seed, &cli.seeds) {
+        (Some(seed), _) if cli.room => fill(seed),
         (Some(seed), _) if !cli.twice => one(seed, &cli),
         (Some(seed), _) => many(&[Range { start: seed, end: seed + 1 }], &cli),
         (None, Some(range)) => match range.split(',').map(parse).collect::<Option<Vec<_>>>() {
@@ -114,7 +118,7 @@ fn count(cli: &Cli) -> Result<(), String> {
     let mut all = Vec::new();
     for &nodes in &cli.scale {
         let metadata_nodes = if cli.groups.is_some() { nodes } else { nodes.min(cli.metadata_nodes.into()) };
-        let shape = Shape { nodes, metadata_nodes, groups: cli.groups };
+        let shape = Shape { nodes, metadata_nodes, groups: cli.groups, storage_hosts: None };
         let (began, work) = (Instant::now(), move || scale::simulate(shape));
         let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
         all.push(thread.map_err(|error| error.to_string())?.join().map_err(|_| "the simulation panicked")??);
@@ -122,6 +126,17 @@ fn count(cli: &Cli) -> Result<(), String> {
     }
     print!("\n{}", scale::tables(&all));
     Ok(())
+}
+
+fn fill(seed: u64) -> ExitCode {
+    let work = move || scale::room::simulate(seed, &|event| println!("seed {seed}: {event}"));
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
+    let verdict = thread.ok().and_then(|thread| thread.join().ok());
+    let Err(wrong) = verdict.unwrap_or_else(|| Err("the simulation panicked".to_owned())) else {
+        return ExitCode::SUCCESS;
+    };
+    println!("seed {seed} FAILED: {wrong}\nagain: cargo run -p esker-sim -- --room --seed {seed}");
+    ExitCode::FAILURE
 }
 
 fn one(seed: u64, cli: &Cli) -> ExitCode {
@@ -219,7 +234,7 @@ fn seed_passes(seed: u64, cli: &Cli, coverage: &Coverage) -> bool {
 fn child(seed: u64, cli: &Cli) -> (String, bool) {
     let program = std::env::current_exe().unwrap_or_else(|_| "esker-sim".into());
     let mut command = Command::new(program);
-    command.args(["--seed", &seed.to_string()]);
+    command.args(["--seed", &seed.to_string()]).args(cli.room.then_some("--room"));
     if let Some(name) = cli.mutant.as_ref().and_then(Mutant::to_possible_value) {
         command.args(["--mutant", name.get_name()]);
     }

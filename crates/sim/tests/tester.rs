@@ -27,6 +27,29 @@ fn seeds_with_several_groups_pass_and_copy_between_them() {
     }
 }
 
+#[test]
+fn a_full_store_keeps_the_promises_of_its_status() {
+    let (good, text) = simulate(&["--room", "--seeds", "1..2"]);
+    assert!(good, "{text}");
+}
+
+#[test]
+#[ignore = "only with --long: each seed fills a store"]
+fn full_stores_become_writable_whenever_a_placement_has_room() {
+    let (good, text) = simulate(&["--room", "--seeds", "0..24", "--jobs", "2"]);
+    assert!(good, "{text}");
+    for step in [
+        "promised failure",
+        "failure beyond the promise",
+        "replacement",
+        "addition",
+        "drain",
+        "refused drain",
+    ] {
+        assert!(text.contains(&format!(": {step}, ")), "no seed had a {step}: {text}");
+    }
+}
+
 /// Mistakes are looked for with some seeds; a right product passes all of these. `|` separates verdicts that are equally right.
 fn found(mutant: &str, seeds: &str, verdict: &str) {
     let (good, text) = simulate(&["--seeds", seeds, "--mutant", mutant, "--first"]);

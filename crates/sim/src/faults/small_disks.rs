@@ -1,4 +1,4 @@
-//! Disks so small that clients fill them. Placement does not know about room, so the operator adds some when all heals.
+//! Disks so small that clients fill them. Their data may not fit at all, so the operator adds room when all heals.
 
 use super::DISK_FULL;
 use crate::world::Cluster;

@@ -55,7 +55,6 @@ impl LargeCluster {
             cluster.all_serve() && cluster.machines().take(shape.metadata_nodes).all(has_rows)
         })?;
         cluster.settle()?;
-        cluster.show_progress("the cluster is formed");
         Ok(cluster)
     }
 
@@ -75,8 +74,9 @@ impl LargeCluster {
     }
 
     /// Adds a node without the metadata role, and waits until it serves.
-    pub(super) fn add_node(&mut self) -> Result<NodeId, String> {
+    pub(super) fn add_node(&mut self, disk_bytes: Option<u64>) -> Result<NodeId, String> {
         let machine = self.new_machine(self.len());
+        machine.resize(disk_bytes);
         let (node, founders) = (machine.node(), self.machines().take(VOTERS).map(Machine::address).collect());
         self.switch_on(machine, founders);
         self.until(SETTLE_LIMIT, "the new node has joined", |cluster| cluster.serves(cluster.len() - 1))?;
@@ -184,14 +184,20 @@ impl LargeCluster {
 
     /// Has the first node commit a command in group 0.
     pub(super) fn propose(&mut self, command: CommandBody) -> Result<(), String> {
-        self.on_all(async move |at, access: Access| {
-            if at == 0 {
-                let outcome = access.proposer.propose(GroupId::DIRECTORY, command.clone()).await;
-                outcome.map_err(|error| error.to_string())?.map_err(|refusal| refusal.to_string())?;
-            }
-            Ok(())
-        })
-        .map(drop)
+        self.on_first(async move |access: Access| {
+            let outcome = access.proposer.propose(GroupId::DIRECTORY, command.clone()).await;
+            outcome.map_err(|error| error.to_string())?.map(drop).map_err(|refusal| refusal.to_string())
+        })?
+    }
+
+    /// Runs a task on the first node.
+    pub(super) fn on_first<T: 'static>(
+        &mut self,
+        task: impl AsyncFn(Access) -> T + 'static,
+    ) -> Result<T, String> {
+        let results =
+            self.on_all(async move |at, access| Ok(if at == 0 { Some(task(access).await) } else { None }))?;
+        results.into_iter().flatten().next().ok_or_else(|| "the first node has stopped".to_owned())
     }
 
     /// Runs a task on all running nodes at once, and returns their results. It gets its node's position.

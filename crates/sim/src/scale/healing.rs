@@ -47,7 +47,7 @@ pub(super) fn observe(cluster: &mut LargeCluster) -> Result<Healing, String> {
     let targets = arrivals(&whole, &rebuilt).collect::<BTreeSet<_>>().len();
     send(cluster, Request::GetBlob, KEPT_KEYS)?;
 
-    let new = cluster.add_node()?;
+    let new = cluster.add_node(None)?;
     cluster.settle()?;
     let grown = cluster.topology();
     let mut held: BTreeMap<NodeId, f64> = [(new, 0.0)].into();
@@ -85,8 +85,9 @@ fn collect_with_nodes_down(cluster: &mut LargeCluster) -> Result<bool, String> {
     })?;
     let end = cluster.elapsed() + GARBAGE_LIMIT;
     loop {
-        let usages = cluster
-            .on_all(async |_, access| access.storage.usage().await.map_err(|error| error.to_string()))?;
+        let usages = cluster.on_all(async |_, access| {
+            access.storage.expect("every node stores data").usage().await.map_err(|error| error.to_string())
+        })?;
         match usages.iter().map(|usage| usage.blobs).sum::<u64>() {
             0 => break,
             left if cluster.elapsed() > end => {

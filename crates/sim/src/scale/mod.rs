@@ -10,6 +10,7 @@ mod healing;
 mod node;
 mod polls;
 mod report;
+pub mod room;
 
 pub use report::tables;
 
@@ -35,6 +36,8 @@ pub struct Shape {
     pub metadata_nodes: usize,
     /// The Raft groups that an operator asks for, if any. Garbage and healing are then left out.
     pub groups: Option<GroupCount>,
+    /// For [`room`]: the metadata nodes store no data, and the others are disks of so many hosts.
+    pub storage_hosts: Option<usize>,
 }
 
 impl Shape {
@@ -74,6 +77,7 @@ pub fn simulate(shape: Shape) -> Result<Figures, String> {
     determinism::seed(1);
     let _one = OneThread::begin(|| DISK_DELAY);
     let mut cluster = LargeCluster::form(shape, SeededRandom::new(1))?;
+    cluster.show_progress("the cluster is formed");
     if let Some(count) = shape.groups {
         groups::found(&mut cluster, count)?;
     }

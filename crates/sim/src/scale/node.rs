@@ -15,7 +15,7 @@ use esker_node::node::Backend;
 use esker_node::settings::Settings;
 use esker_objects::Objects;
 use esker_objects::route::BucketRef;
-use esker_rpc::{BlobStore, Proposer, Storage};
+use esker_rpc::{AdminApi, BlobStore, Proposer, Storage};
 use esker_storage::StorageOptions;
 use esker_types::{BucketName, ClusterId, NodeRole, NodeRoles};
 use esker_wal::WalOptions;
@@ -41,7 +41,8 @@ pub(super) struct Access {
     /// For the node's own buckets.
     pub(super) sessions: Vec<Session>,
     pub(super) proposer: Proposer,
-    pub(super) storage: Arc<dyn Storage>,
+    pub(super) storage: Option<Arc<dyn Storage>>,
+    pub(super) control: Arc<dyn AdminApi>,
     pub(super) views: ViewHandle,
     /// See [`MutedPolls`].
     pub(super) sends_polls: Arc<AtomicBool>,
@@ -70,17 +71,20 @@ pub(super) async fn run(setup: Rc<Setup>) -> turmoil::Result {
         settings.cluster.roles =
             NodeRoles::new([NodeRole::Gateway, NodeRole::Storage]).expect("there are roles");
     }
+    if let Some(hosts) = setup.shape.storage_hosts {
+        super::room::adapt(&mut settings, machine.at, hosts);
+    }
     let hooks = Arc::new(CountedHooks { shape: setup.shape, sends_polls: sends_polls.clone() });
     let cluster = Cell::new(None);
     let started = process::start(machine, &settings, hooks, None, &|id| cluster.set(Some(id))).await?;
-    let Backend { metadata, blobs, identity_keys, clock, .. } = started.node.backend();
+    let Backend { metadata, blobs, identity_keys, clock, control, .. } = started.node.backend();
     let random = Arc::new(machine.random());
     let proposer = Proposer::new(metadata.clone(), clock.clone(), random.clone());
     let components = esker_objects::Components { metadata, storage: blobs, identity_keys, clock, random };
     let sessions = sessions(&setup, cluster.get().expect("the node has started"), components);
-    let storage = started.node.storage.clone().expect("every node stores data");
+    let storage = started.node.storage.clone().map(|store| store as Arc<dyn Storage>);
     let views = started.node.access().views.clone();
-    serve_errands(&setup, Access { sessions, proposer, storage, views, sends_polls }).await;
+    serve_errands(&setup, Access { sessions, proposer, storage, control, views, sends_polls }).await;
     Ok(())
 }
 
@@ -96,6 +100,9 @@ impl Hooks for CountedHooks {
 
     fn tune_storage(&self, options: &mut StorageOptions) {
         process::shrink_segments(options);
+        if self.shape.storage_hosts.is_some() {
+            options.maintenance_interval = Duration::from_secs(2);
+        }
     }
 
     fn tune_metadata(&self, settings: &mut esker_metadata::Settings) {
@@ -104,7 +111,11 @@ impl Hooks for CountedHooks {
 
     fn tune_jobs(&self, settings: &mut JobSettings) {
         // This saves the moves to each node that joins.
-        settings.nodes_expected = NonZeroUsize::new(self.shape.nodes).expect("a cluster has nodes");
+        let storing = self.shape.nodes - self.shape.storage_hosts.map_or(0, |_| self.shape.metadata_nodes);
+        settings.nodes_expected = NonZeroUsize::new(storing).expect("a cluster has nodes");
+        if self.shape.storage_hosts.is_some() {
+            settings.walk.retry_max = Duration::from_secs(8);
+        }
         if self.shape.groups.is_some() {
             // While groups are founded, every replica reads all placement groups several times a second.
             settings.groups_per_node = 1;
