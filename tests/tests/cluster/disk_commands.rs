@@ -135,7 +135,10 @@ fn without_a_quorum_no_failed_disk_is_said_to_be_free_of_shards() {
     for disk in 2..=4 {
         cluster.node(0).unmount(disk);
     }
-    await_output(&cluster, 0, &["disk", "list"], |list| list.contains("SHARDS") && list.contains("unknown"));
+    await_output(&cluster, 0, &["disk", "list"], |list| {
+        let column: Vec<&str> = list.lines().filter_map(|line| line.split_whitespace().nth(5)).collect();
+        column.starts_with(&["SHARDS"]) && column.contains(&"unknown")
+    });
 }
 
 #[test]

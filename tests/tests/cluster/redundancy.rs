@@ -102,7 +102,7 @@ fn the_growth_from_before_a_restart_gives_a_forecast_a_warning_and_a_gauge() {
     cluster.node_mut(0).stop();
     let sample = |day: u64| json!({"seconds": day * 86_400, "stored_bytes": day * DAILY_BYTES, "used_bytes": day * DAILY_BYTES});
     let history = json!({"unix_seconds": UNIX_EPOCH.elapsed().expect("a clock").as_secs(), "samples": [sample(0), sample(2)]});
-    std::fs::write(cluster.node(0).disk(0).join("growth"), history.to_string()).expect("a directory");
+    std::fs::write(cluster.node(0).disk(1).join("growth"), history.to_string()).expect("a directory");
     cluster.node_mut(0).start();
     cluster.await_status(0, "the forecast is a warning", PATIENCE, |_| {
         let checked = cluster.admin(0, &["status", "--check"]);
