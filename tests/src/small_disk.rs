@@ -43,7 +43,8 @@ impl SmallDisk {
         }
     }
 
-    fn free_bytes(&self) -> u64 {
+    /// What is free on it.
+    pub fn free_bytes(&self) -> u64 {
         let disk = rustix::fs::statvfs(&self.0).expect("it is mounted");
         disk.f_bavail * disk.f_frsize
     }

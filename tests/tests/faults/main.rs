@@ -26,6 +26,7 @@ mod logs;
 mod mounts;
 mod partitions;
 mod races;
+mod room;
 mod rot;
 mod space;
 mod strangers;
