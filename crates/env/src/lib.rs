@@ -29,7 +29,8 @@ pub mod threads;
 pub use backoff::Backoff;
 pub use clock::{Clock, ManualClock, SystemClock, process_cpu_time};
 pub use disk::{
-    Allocation, DirEntry, Disk, DiskFile, DiskLock, DiskSpace, EntryKind, Metadata, OpenMode, Permissions,
+    Allocation, DirEntry, Disk, DiskFile, DiskLock, DiskSpace, EntryKind, LockGuard, Metadata, OpenMode,
+    Permissions,
 };
 pub use error::{DiskError, DiskOperation, DiskResult};
 pub use file_system::Margin;

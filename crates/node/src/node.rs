@@ -42,11 +42,12 @@ pub const DAMAGE_ROOM: usize = 1024;
 
 /// A running node, but for its gateway.
 pub struct Node {
+    /// Dropped first, since closing a blob index may hang on another disk.
+    host: Arc<ReplicaHost>,
     unjoined_node: UnjoinedNode,
     /// That of the blob index, or else of the replica. None if the node is only a gateway.
     pub engine: Option<Arc<dyn Engine>>,
     scrub: Option<IndexScrub>,
-    host: Arc<ReplicaHost>,
     access: MetadataClient,
     load: Load,
     /// None without the storage role.
@@ -274,11 +275,11 @@ impl Node {
         access.go_on(unjoined_node.control.clone().watch_space());
         access.go_on(unjoined_node.control.clone().call_roll(unjoined_node.dial.clone()));
         Ok(Node {
+            host,
             load: access.load(world),
             unjoined_node,
             engine,
             scrub,
-            host,
             access,
             storage,
             blobs,

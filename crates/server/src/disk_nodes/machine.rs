@@ -186,8 +186,9 @@ impl Machine {
         settings.cluster.disk_node = Some(DiskNode { address, others, disks, is_restarted, index_disk });
         settings.data_dirs =
             DataDirs { system: path, others: self.settings.data_dirs.others_of_disk(disk).to_vec() };
-        // The plan has judged all disks together.
-        settings.without_data = WithoutData::Create;
+        // The plan has judged all disks together, but one that has vanished since must not get a new node on its mount point.
+        let has_node = self.surveys.borrow()[disk].node().is_some();
+        settings.without_data = if has_node { WithoutData::Refuse } else { WithoutData::Create };
         settings
     }
 }

@@ -83,13 +83,19 @@ impl DiskNodes {
             join_all((0..).zip(&disks.paths).map(|(disk, path)| Survey::of(path, others(disk)))).await;
         let (shared_device, without_data) = (disks.shared_device, settings.without_data);
         let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
-        let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
+        let Plan { has_member, states, mut known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
         let (holdings, data_disks) =
             (join_all(surveys.iter().map(Holdings::of)).await, disks.data_disks().len());
         let is_reachable = endpoint.is_some();
         let layout =
             Layout { surveys: &surveys, states: &states, holdings: &holdings, data_disks, is_reachable };
         layout.check().map_err(StartError::Disk)?;
+        // A new data disk waits for the index disks. Until it has a node, a restart must not take it for one that is unmounted.
+        known.paths.retain(|path| {
+            surveys.iter().any(|survey| {
+                survey.known.paths.contains(path) || survey.path == *path && survey.node().is_some()
+            })
+        });
         if surveys.iter().all(|survey| survey.node().is_none()) {
             esker_node::store_record::check_empty_start(settings, &*world.disk)?;
             // A reachable server may be invited by a cluster that the code fits.
@@ -143,7 +149,8 @@ impl DiskNodes {
             if !state.is_active() {
                 tracing::error!("the disk {} {state}", path.display());
             }
-            let supervisor = Supervisor { machine: machine.clone(), disk, requests, thread: None };
+            let supervisor =
+                Supervisor { machine: machine.clone(), disk, requests, thread: None, calls: Arc::default() };
             tokio::spawn(supervisor.run(state.is_active().then_some(occasion)))
         };
         let supervisors = requests.into_iter().enumerate().map(supervise).collect();

@@ -63,6 +63,7 @@ pub(super) struct NodeThread {
     pub(super) machine: Arc<Machine>,
     pub(super) occasion: Occasion,
     pub(super) settings: Settings,
+    pub(super) calls: Arc<Calls>,
     pub(super) cut_off: CancellationToken,
     pub(super) events: mpsc::Sender<Event>,
 }
@@ -94,15 +95,14 @@ impl NodeThread {
     }
 
     fn run(self, runtime: Runtime) {
-        let calls = Arc::<Calls>::default();
         // A handle of its own, so that its count shows whether the log or the segments are still open.
         let world = World {
-            disk: Arc::new(Watched { inner: OsDisk, calls: calls.clone() }),
+            disk: Arc::new(Watched { inner: OsDisk, calls: self.calls.clone() }),
             ..self.machine.world.clone()
         };
         let index = IndexAtStart::read(&self.settings);
         let (mut held, cut_off) = (Held::default(), self.cut_off.clone().drop_guard());
-        let live = || runtime.block_on(self.cut_off.run_until_cancelled(self.live(&world, calls, &mut held)));
+        let live = || runtime.block_on(self.cut_off.run_until_cancelled(self.live(&world, &mut held)));
         // The watchdog would go on reporting a sound disk, so a panic must end the node like any other failure.
         let result = catch_unwind(AssertUnwindSafe(live))
             .unwrap_or_else(|_| Some(Err(StartError::Disk(PANICKED.to_owned()))));
@@ -122,9 +122,9 @@ impl NodeThread {
         wait_until(|| Arc::strong_count(&world.disk) == 1);
     }
 
-    async fn live(&self, world: &World, calls: Arc<Calls>, held: &mut Held) -> Result<(), StartError> {
+    async fn live(&self, world: &World, held: &mut Held) -> Result<(), StartError> {
         let closing = &self.machine.closing;
-        let Some(started) = closing.run_until_cancelled(self.start(world, calls, held)).await else {
+        let Some(started) = closing.run_until_cancelled(self.start(world, held)).await else {
             return Ok(());
         };
         started?;
@@ -144,8 +144,8 @@ impl NodeThread {
         }
     }
 
-    async fn start(&self, world: &World, calls: Arc<Calls>, held: &mut Held) -> Result<(), StartError> {
-        let NodeThread { machine, occasion, settings, cut_off, events } = self;
+    async fn start(&self, world: &World, held: &mut Held) -> Result<(), StartError> {
+        let NodeThread { machine, occasion, settings, cut_off, events, .. } = self;
         let attachment = Attachment::Disk(DiskAttachment {
             credentials: machine.credentials.clone(),
             switchboard: machine.switchboard.clone(),
@@ -163,7 +163,7 @@ impl NodeThread {
             swept.map_err(|error| StartError::Disk(error.to_string()))?;
         }
         let _ = events.send(Event::Opened(id)).await;
-        self.start_watchdog(world, calls).map_err(StartError::Runtime)?;
+        self.start_watchdog(world).map_err(StartError::Runtime)?;
         unjoined_node.dial = Arc::new(SiblingDial {
             nodes: machine.nodes.clone(),
             switchboard: machine.switchboard.clone(),
@@ -206,9 +206,10 @@ impl NodeThread {
         Ok(())
     }
 
-    fn start_watchdog(&self, world: &World, calls: Arc<Calls>) -> io::Result<()> {
+    fn start_watchdog(&self, world: &World) -> io::Result<()> {
         let (disk, dir) = (world.disk.clone(), self.settings.data_dirs.system.clone());
-        let (known, events) = (self.machine.known.subscribe(), self.events.clone());
+        let (known, events, calls) =
+            (self.machine.known.subscribe(), self.events.clone(), self.calls.clone());
         let idle = self.machine.settings.disks.as_ref().map_or(IdleDisks::Probed, |disks| disks.idle);
         let report = move |round: Result<(), String>| {
             let failed = |why| Event::Ended(End::Failed(StartError::Disk(why)));

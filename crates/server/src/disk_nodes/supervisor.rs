@@ -5,6 +5,7 @@
 use super::machine::{Machine, Occasion};
 use super::mount_point::check_mounted;
 use super::node_thread::{End, Event, NodeThread, PANICKED};
+use super::watchdog::{Calls, VANISHED};
 use esker_node::disks::plan::{MISSING, check_apart, check_own_device, check_together};
 use esker_node::disks::survey::{Content, HANG_SECONDS, Survey};
 use esker_node::disks::{DiskError, DiskState, DiskStatus, StartRequest};
@@ -37,6 +38,7 @@ pub(super) struct Supervisor {
     pub(super) requests: mpsc::Receiver<StartRequest>,
     /// That of the last node.
     pub(super) thread: Option<JoinHandle<()>>,
+    pub(super) calls: Arc<Calls>,
 }
 
 impl Supervisor {
@@ -68,14 +70,17 @@ impl Supervisor {
             };
             tracing::error!(disk = %machine.status(self.disk).path.display(), "restarting the disk's node, because {why}");
             machine.set_state(self.disk, DiskState::Starting);
+            if index_disk.is_some()
+                && let Some(Err(error)) = machine.closing.run_until_cancelled(self.evict()).await
+            {
+                self.note_failure(&error);
+                continue;
+            }
             // No time limit: a large index on a slow disk takes long to close, and nobody would try again.
             let Some(()) = machine.closing.run_until_cancelled(self.await_release()).await else {
                 return Ok(());
             };
-            match self.check_unchanged().await {
-                Ok(()) => occasion = Some(next),
-                Err(why) => self.note_failure(&StartError::Disk(why)),
-            }
+            occasion = Some(next);
         }
     }
 
@@ -91,15 +96,23 @@ impl Supervisor {
         (!has_ended).then_some(end)
     }
 
-    /// A restart must not make a new node on the mount point of a disk that has vanished meanwhile.
-    async fn check_unchanged(&self) -> Result<(), String> {
-        let DiskStatus { path, node, .. } = self.machine.status(self.disk);
-        let survey = Survey::of(&path, self.machine.settings.data_dirs.others_of_disk(self.disk)).await;
-        match survey.content {
-            Content::Unusable(why) => Err(why),
-            _ if node.is_none() || survey.node() == node => Ok(()),
-            _ => Err("its files are gone: the directory was deleted or unmounted".to_owned()),
+    /// Takes the disk from a node that hangs on its index disk. Fails if it hangs on its own disk.
+    async fn evict(&mut self) -> Result<(), StartError> {
+        if timeout(RELEASE_TIMEOUT, self.await_release()).await.is_ok() {
+            return Ok(());
         }
+        let revoked = async {
+            while !self.calls.revoke() {
+                sleep(PAUSE).await;
+            }
+        };
+        timeout(Duration::from_secs(HANG_SECONDS), revoked).await.map_err(|_| hang())?;
+        // An engine that stays in its place must close before it is opened again.
+        let last = self.machine.assignment.borrow();
+        if last.open.values().all(|open| Some(*open) != last.used[self.disk]) {
+            self.thread = None;
+        }
+        Ok(())
     }
 
     /// Runs a node to its end, after which it is cut off.
@@ -108,7 +121,17 @@ impl Supervisor {
         let (cut_off, (sender, mut events)) = (CancellationToken::new(), mpsc::channel(4));
         let _cut_off = cut_off.clone().drop_guard();
         let settings = machine.node_settings(disk, occasion, index_disk);
-        match (NodeThread { machine: machine.clone(), occasion, settings, cut_off, events: sender }).spawn() {
+        self.calls = Arc::default();
+        match (NodeThread {
+            calls: self.calls.clone(),
+            machine: machine.clone(),
+            occasion,
+            settings,
+            cut_off,
+            events: sender,
+        })
+        .spawn()
+        {
             Ok(thread) => self.thread = Some(thread),
             Err(error) => return End::Failed(StartError::Runtime(error)),
         }
@@ -132,7 +155,10 @@ impl Supervisor {
                     }
                     machine.states.send_modify(|states| states[disk].node = Some(node));
                     let path = machine.status(disk).path;
-                    machine.known.send_modify(|known| known.note(node, &path));
+                    machine.known.send_modify(|known| {
+                        known.note(node, &path);
+                        known.paths.insert(path);
+                    });
                 }
                 Ok(Some(Event::Started(node, cluster))) => {
                     let (affiliation, level) = (Affiliation::Member(cluster), FormatLevel::NEWEST);
@@ -145,7 +171,7 @@ impl Supervisor {
                 Ok(None) => return End::Failed(StartError::Disk(PANICKED.to_owned())),
             }
         }
-        End::Failed(StartError::Disk(format!("it did not answer for {HANG_SECONDS} s")))
+        End::Failed(hang())
     }
 
     /// A leader whose disk hangs keeps sending heartbeats, and would hold up every request until the disk counts as failed.
@@ -172,6 +198,7 @@ impl Supervisor {
     fn note_failure(&self, error: &StartError) {
         let state = match error {
             StartError::Gone(_) | StartError::GivenUp(_) => DiskState::Removed,
+            StartError::NoData(_) => DiskState::Failed(VANISHED.to_owned()),
             // Only the node has to restart.
             StartError::Failed(why) => DiskState::Failed(format!("its log or index failed: {why}")),
             error => DiskState::Failed(error.to_string()),
@@ -236,4 +263,8 @@ impl Supervisor {
             sleep(PAUSE).await;
         }
     }
+}
+
+fn hang() -> StartError {
+    StartError::Disk(format!("it did not answer for {HANG_SECONDS} s"))
 }

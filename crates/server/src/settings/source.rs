@@ -29,7 +29,7 @@ pub(crate) struct SettingsSource {
     pub(super) disk: Vec<PathBuf>,
 
     /// Directory on an SSD for the log and the index, so that each --disk keeps only data; one to three, or a range. With
-    /// three, any one of them may fail [default: none, so a few of the --disk directories hold the index]
+    /// three, losing one loses no data [default: none, so a few of the --disk directories hold the index]
     #[arg(long, env = "ESKER_INDEX_DISK", value_name = "DIR", value_delimiter = ',')]
     #[serde(deserialize_with = "directories")]
     pub(super) index_disk: Vec<PathBuf>,

@@ -26,6 +26,7 @@ const ROUNDS_PER_PROBE: u64 = 2;
 const ROUNDS_PER_READ: u64 = 5 * ROUNDS_PER_PROBE;
 /// Only whole pages are evicted.
 const PAGE_BYTES_MAX: u64 = 64 << 10;
+pub(super) const VANISHED: &str = "its files are gone: the directory was deleted or unmounted";
 const FILE: &str = "heartbeat";
 
 /// Watches one disk.
@@ -67,7 +68,7 @@ impl Watchdog {
         // Open files outlive their directory, so the node itself would go on writing where no restart finds it.
         match DataDir::has_data(&*self.disk, &self.dir) {
             Ok(true) => {}
-            Ok(false) => return Err("its files are gone: the directory was deleted or unmounted".to_owned()),
+            Ok(false) => return Err(VANISHED.to_owned()),
             Err(DataDirError::Disk(error)) if is_shortage(&error) => return Ok(()),
             Err(error) => return Err(error.to_string()),
         }

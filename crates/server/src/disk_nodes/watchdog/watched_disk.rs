@@ -1,16 +1,18 @@
-//! A disk whose calls are observed, so that its watchdog need not write to it while they succeed.
+//! A disk whose calls are observed, so that its watchdog need not write to it while they succeed. It can also be taken from
+//! a node that is unable to close.
 
 use esker_env::{
-    Allocation, DirEntry, Disk, DiskError, DiskFile, DiskLock, DiskResult, DiskSpace, Metadata, OpenMode,
+    Allocation, DirEntry, Disk, DiskError, DiskFile, DiskLock, DiskOperation, DiskResult, DiskSpace,
+    LockGuard, Metadata, OpenMode,
 };
 use rustix::io::Errno;
 use std::error::Error as _;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 /// How the calls to one disk fare.
 #[derive(Debug, Default)]
@@ -20,9 +22,26 @@ pub(crate) struct Calls {
     /// The generation that new calls join.
     young: AtomicUsize,
     has_failed: AtomicBool,
+    is_revoked: AtomicBool,
+    locks: Mutex<Vec<Weak<HeldLock>>>,
 }
 
+type HeldLock = Mutex<Option<DiskLock>>;
+
 impl Calls {
+    /// Refuses all further calls. Once none is in progress, it frees the locks and returns true: another node may then start.
+    pub(crate) fn revoke(&self) -> bool {
+        self.is_revoked.store(true, SeqCst);
+        if self.pending.iter().any(|pending| pending.load(SeqCst) > 0) {
+            return false;
+        }
+        for held in self.locks.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade)
+        {
+            held.lock().unwrap_or_else(PoisonError::into_inner).take();
+        }
+        true
+    }
+
     /// Whether a call has failed since this was last asked, or has been in progress all that time.
     pub(super) fn take_trouble(&self) -> bool {
         let old = 1 - self.young.load(SeqCst);
@@ -42,9 +61,18 @@ impl Calls {
     }
 
     fn check<T>(&self, call: impl FnOnce() -> DiskResult<T>) -> DiskResult<T> {
-        self.track(call).inspect_err(|error| {
-            self.has_failed.fetch_or(!error.is_not_found() && !is_shortage(error), SeqCst);
-        })
+        let revoked = || {
+            DiskError::new(
+                DiskOperation::Open,
+                Path::new("the disk"),
+                io::Error::other("its node was restarted"),
+            )
+        };
+        self.track(|| if self.is_revoked.load(SeqCst) { Err(revoked()) } else { call() }).inspect_err(
+            |error| {
+                self.has_failed.fetch_or(!error.is_not_found() && !is_shortage(error), SeqCst);
+            },
+        )
     }
 }
 
@@ -71,7 +99,18 @@ macro_rules! forward {
     )*};
 }
 
+impl LockGuard for Watched<Arc<HeldLock>> {}
+
 impl<D: Disk> Disk for Watched<D> {
+    fn try_lock(&self, path: &Path) -> DiskResult<Option<DiskLock>> {
+        self.calls.check(|| {
+            let Some(lock) = self.inner.try_lock(path)? else { return Ok(None) };
+            let inner = Arc::new(Mutex::new(Some(lock)));
+            self.calls.locks.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::downgrade(&inner));
+            Ok(Some(DiskLock::new(Watched { inner, calls: self.calls.clone() })))
+        })
+    }
+
     fn open(&self, path: &Path, mode: OpenMode) -> DiskResult<Arc<dyn DiskFile>> {
         let inner = self.calls.check(|| self.inner.open(path, mode))?;
         Ok(Arc::new(Watched { inner, calls: self.calls.clone() }))
@@ -86,7 +125,6 @@ impl<D: Disk> Disk for Watched<D> {
         fn rename(from: &Path, to: &Path) -> DiskResult<()>;
         fn sync_dir(dir: &Path) -> DiskResult<()>;
         fn space(path: &Path) -> DiskResult<DiskSpace>;
-        fn try_lock(path: &Path) -> DiskResult<Option<DiskLock>>;
     }
 }
 
@@ -118,7 +156,19 @@ impl DiskFile for Watched<Arc<dyn DiskFile>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_env::DiskOperation;
+    use esker_env::{Permissions, SimDisk};
+
+    #[test]
+    fn a_revoked_node_loses_its_lock_after_its_last_call() {
+        let (disk, lock) =
+            (Watched { inner: SimDisk::seeded(1), calls: Arc::default() }, Path::new("/d/lock"));
+        disk.create_dir_all("/d".as_ref()).unwrap();
+        let _held = disk.try_lock(lock).unwrap().unwrap();
+        let file = disk.open("/d/segment".as_ref(), OpenMode::CreateNew(Permissions::Default)).unwrap();
+        assert!(!disk.calls.track(|| disk.calls.revoke()) && disk.inner.try_lock(lock).unwrap().is_none());
+        assert!(disk.calls.revoke() && disk.inner.try_lock(lock).unwrap().is_some());
+        assert!(file.write_at(b"late", 0).is_err() && disk.remove_file(file.path()).is_err());
+    }
 
     #[test]
     fn a_shortage_is_not_the_fault_of_the_disk() {
