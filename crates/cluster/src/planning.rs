@@ -93,27 +93,35 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
     for (state, set) in view.placements().iter().zip(&current).filter(|(state, _)| state.moves()) {
         let change = changes.iter().find(|change| change.group == state.group);
         let target = change.map_or(set, |change| &change.target);
+        // Waiting for room is better than acknowledging writes with fewer copies.
+        let waits = only_loses(view, state, target)
+            && majority(target.len()) < majority(state.replicas.len())
+            && state.target.iter().all(|node| keeps_data(view, *node));
         if can_finish(view, state, liveness) {
             in_flight.insert(state.group, state.target.clone());
-        } else if !target.is_empty() && *target != state.target {
+        } else if !target.is_empty() && *target != state.target && !waits {
             in_flight.insert(state.group, target.clone());
             planned.push(PlannedMove { group: state.group, epoch: state.epoch, target: target.clone() });
         }
     }
     changes.retain(|change| {
         let state = &view.placements()[usize::from(change.group.0)];
-        let old = &state.replicas;
         // A set does not shrink because a node is gone and there is none to take its place.
-        let only_loses = change.target.iter().all(|node| old.contains(node))
-            && change.target.len() < old.len().min(usize::from(view.settings().replicas.get()))
-            && !old.iter().all(|node| keeps_data(view, *node));
-        !state.moves() && !change.target.is_empty() && !only_loses
+        !state.moves() && !change.target.is_empty() && !only_loses(view, state, &change.target)
     });
     for change in batch(&changes, &in_flight, moves_max) {
         let state = view.placement(change.group).expect("the plan is for the view's groups");
         planned.push(PlannedMove { group: change.group, epoch: state.epoch, target: change.target });
     }
     planned
+}
+
+/// Whether a target leaves a group that has lost a node too small, and gives it no new one.
+fn only_loses(view: &ClusterView, state: &PlacementState, target: &[NodeId]) -> bool {
+    let old = &state.replicas;
+    target.iter().all(|node| old.contains(node))
+        && target.len() < old.len().min(usize::from(view.settings().replicas.get()))
+        && !old.iter().all(|node| keeps_data(view, *node))
 }
 
 /// How many placement groups need another node, and find none with room. Zero while other moves may still make room.
@@ -135,9 +143,7 @@ struct Wanted {
 
 fn wanted(view: &ClusterView, liveness: &LivenessOf<'_>) -> Wanted {
     let answers = |node: &NodeId| silent_for(liveness, *node).is_none_or(|silent| silent < SILENT_TARGET);
-    let (mut nodes, rooms) =
-        (plan_nodes(view, liveness, &|_| false), crate::room::for_groups(view, liveness));
-    nodes.iter_mut().for_each(|node| node.room = rooms.get(&node.id).copied());
+    let nodes = measured_nodes(view, liveness, &|_| false);
     let current: Vec<Vec<NodeId>> =
         view.placements().iter().map(|state| reachable_set(view, state, liveness)).collect();
     let mut changes = plan(&nodes, &current, view.settings().replicas);
@@ -231,14 +237,42 @@ pub fn lost_node(
             others.count() >= state.fences_needed(|_| false)
         })
     };
-    let mut sets: Vec<Vec<NodeId>> = view.placements().iter().map(final_set).collect();
+    let mut candidates = replaceable(view, &silent, liveness).into_iter();
+    candidates
+        .find(|(node, fits)| *fits && !needed.contains(node) && can_be_spared(*node))
+        .map(|(node, _)| node)
+}
+
+/// The `silent` nodes whose places others could take if they had more room. They are not lost but overdue: their groups are
+/// rebuilt as far as they fit, and they may return.
+pub fn awaiting_room(
+    view: &ClusterView,
+    silent: &BTreeSet<NodeId>,
+    liveness: &LivenessOf<'_>,
+) -> Vec<NodeId> {
+    replaceable(view, silent, liveness).into_iter().filter(|(_, fits)| !fits).map(|(node, _)| node).collect()
+}
+
+/// The `silent` nodes whose places others can take, and whether there is room for all groups of each.
+fn replaceable(
+    view: &ClusterView,
+    silent: &BTreeSet<NodeId>,
+    liveness: &LivenessOf<'_>,
+) -> Vec<(NodeId, bool)> {
+    let current: Vec<Vec<NodeId>> = view.placements().iter().map(final_set).collect();
+    let named_after = |changes: &[Change]| -> BTreeSet<NodeId> {
+        let mut sets = current.clone();
+        for change in changes {
+            sets[usize::from(change.group.0)].clone_from(&change.target);
+        }
+        sets.into_iter().flatten().collect()
+    };
     // A node that is silent itself can't take another one's place.
-    let nodes = plan_nodes(view, liveness, &|node| silent.contains(&node));
-    for change in plan(&nodes, &sets, view.settings().replicas) {
-        sets[usize::from(change.group.0)] = change.target;
-    }
-    let mut candidates = silent.difference(needed).copied();
-    candidates.find(|node| sets.iter().all(|set| !set.contains(node)) && can_be_spared(*node))
+    let nodes = measured_nodes(view, liveness, &|node| silent.contains(&node));
+    let changes = plan(&nodes, &current, view.settings().replicas);
+    let irreplaceable = named_after(&changes);
+    let remaining = named_after(&admit(&nodes, &current, changes));
+    silent.difference(&irreplaceable).map(|node| (*node, !remaining.contains(node))).collect()
 }
 
 /// The code that stripes of the code `old` are recoded to, before rule 3 narrows it; none if they stay as they are.
@@ -278,6 +312,17 @@ fn plan_nodes(view: &ClusterView, liveness: &LivenessOf<'_>, gone: &dyn Fn(NodeI
         });
     }
     nodes
+}
+
+/// The same nodes as [`plan_nodes`], with their room.
+fn measured_nodes(
+    view: &ClusterView,
+    liveness: &LivenessOf<'_>,
+    gone: &dyn Fn(NodeId) -> bool,
+) -> Vec<PlanNode> {
+    let rooms = crate::room::for_groups(view, liveness);
+    let nodes = plan_nodes(view, liveness, gone).into_iter();
+    nodes.map(|node| PlanNode { room: rooms.get(&node.id).copied(), ..node }).collect()
 }
 
 /// Whether no placement group names the node, so that it can be removed.

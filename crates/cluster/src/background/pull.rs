@@ -217,7 +217,7 @@ impl TaskContext {
                 Ok(Fetched::Unreadable) => self.note_unreadable(info.blob).await,
                 // Groups of which nothing is missing can still be completed.
                 Err(FetchError::Local(StorageError::Full)) => {
-                    failed.extend(PlacementGroup::of(info.blob, of))
+                    failed.extend(PlacementGroup::of(info.blob, of));
                 }
                 // The next blob would fail in the same way.
                 Err(FetchError::Local(error @ StorageError::Failed(_))) => return Err(error),

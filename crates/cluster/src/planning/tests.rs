@@ -261,3 +261,27 @@ fn a_move_to_a_failed_disk_goes_back_even_to_a_full_one() {
     let liveness = |node: NodeId| Some(NodeLiveness { disk_failed: node.0 == 4, ..full(node)? });
     assert_eq!(targets_by(&stuck, &liveness), [(0, vec![1, 2, 3])]);
 }
+
+#[test]
+fn a_rebuild_on_a_full_node_waits_rather_than_lower_the_write_quorum() {
+    let stuck = view(&[Active, Lost, Active, Active], &[(&[1, 2], &[1, 3])]);
+    assert_eq!(targets_by(&stuck, &filled(&stuck, &[900, 0, 0, 0])), []);
+    assert_eq!(targets_by(&stuck, &filled(&stuck, &[900, 0, 0, 900])), [(0, vec![1, 4])]);
+}
+
+#[test]
+fn a_silent_node_is_not_lost_while_its_groups_have_no_room_elsewhere() {
+    let four = view(&[Active; 4], &[(&[1, 2, 3][..], &[][..]); 10]);
+    let silent = BTreeSet::from([NodeId(3)]);
+    let outcome = |free_bytes| {
+        let free = [900, 900, 900, free_bytes];
+        let measured = filled(&four, &free);
+        let liveness = |node: NodeId| {
+            let silent_for = if silent.contains(&node) { HOUR } else { Duration::ZERO };
+            Some(NodeLiveness { silent_for, ..measured(node)? })
+        };
+        (lost_node(&four, HOUR, &liveness, &BTreeSet::new()), awaiting_room(&four, &silent, &liveness))
+    };
+    assert_eq!(outcome(2000), (Some(NodeId(3)), vec![]));
+    assert_eq!(outcome(400), (None, vec![NodeId(3)]));
+}

@@ -14,7 +14,8 @@ pub fn batch(plan: &[Change], in_flight: &BTreeMap<PlacementGroup, Vec<NodeId>>,
     let mut moves: BTreeMap<NodeId, usize> = BTreeMap::new();
     in_flight.values().flatten().for_each(|node| *moves.entry(*node).or_default() += 1);
     let mut by_urgency: Vec<&Change> = plan.iter().collect();
-    by_urgency.sort_by_key(|change| (change.reason, change.group));
+    // Changes with the same reason keep the order in which they were admitted.
+    by_urgency.sort_by_key(|change| change.reason);
     by_urgency.retain(|change| {
         if in_flight.contains_key(&change.group) {
             return change.reason == Reason::Gone;

@@ -44,10 +44,15 @@ impl Situation {
 
     /// Whether a node with shards is running out of room, while another has some to offer.
     pub(super) fn wants_relief(&self) -> bool {
+        // A node that has a shard of every stripe can take no other, however much room it has.
+        let stripes: u64 = self.status.codes.iter().map(|(_, blobs)| blobs.count).sum();
+        let saturated = self.status.nodes.iter().filter(|(_, shards)| shards.count >= stripes);
+        let saturated: Vec<NodeId> = saturated.map(|(node, _)| *node).collect();
+        let may_take = |node: NodeId| !self.is_leaving(node) && !saturated.contains(&node);
         let holders = self.status.nodes.iter().filter_map(|(node, _)| self.room(*node));
         holders.filter(|room| room.is_well_below(Mark::Spare)).any(|from| {
-            let staying = self.liveness.keys().filter(|node| !self.is_leaving(**node));
-            staying.filter_map(|node| self.room(*node)).any(|to| from.yields_to(to, 0))
+            let takers = self.liveness.keys().filter(|node| may_take(**node));
+            takers.filter_map(|node| self.room(*node)).any(|to| from.yields_to(to, 0))
         })
     }
 

@@ -50,16 +50,38 @@ impl Cluster {
             let mut rooms: Vec<Room> = (0..self.nodes.len()).map(|at| self.room(at)).collect();
             for change in batch(&admitted, &BTreeMap::new(), moves_max) {
                 let set = &mut self.sets[usize::from(change.group.0)];
+                let gone = self.nodes.iter().filter(|node| node.eligibility == Eligibility::Gone);
+                let has_quorum = gone.filter(|node| set.contains(&node.id)).count() < 2;
                 for node in change.target.iter().filter(|node| !set.contains(node)) {
                     let room = &mut rooms[usize::try_from(node.0).unwrap()];
-                    assert!(room.can_take(GROUP_BYTES, Mark::Clients), "{change:?} takes the clients' room");
                     *room = room.taking(GROUP_BYTES);
+                    assert!(!has_quorum || room.can_take(0, Mark::Clients), "{change:?} takes clients' room");
+                    assert!(!room.is_well_below(Mark::Clients), "{change:?} takes the last room");
                 }
                 assert_eq!(change.target.len(), 3);
                 *set = change.target;
             }
         }
         panic!("the plans do not come to rest");
+    }
+}
+
+#[test]
+fn a_group_without_a_quorum_goes_first_and_may_take_some_of_the_clients_room() {
+    let sets = [[0, 1, 2], [0, 2, 3]].map(|set| set.map(NodeId).to_vec()).to_vec();
+    let mut cluster = Cluster { nodes: Vec::new(), disks: Vec::new(), sets };
+    (0..5).for_each(|host| cluster.add(host, 1, 0));
+    cluster.nodes[2].eligibility = Eligibility::Gone;
+    cluster.nodes[3].eligibility = Eligibility::Gone;
+    let changes = plan(&cluster.nodes, &cluster.sets, REPLICAS);
+    for (free_bytes, expected) in [(7000, vec![1, 0]), (6000, vec![1]), (3500, vec![1]), (2500, vec![])] {
+        let room = Room { free_bytes, size_bytes: 100_000 };
+        cluster.nodes[4].room =
+            Some(GroupRoom { room, held: 0, arriving: 0, group_bytes: GROUP_BYTES, blob_bytes: 1 });
+        let mut admitted = admit(&cluster.nodes, &cluster.sets, changes.clone());
+        admitted.retain(|change| change.target.contains(&NodeId(4)));
+        let groups: Vec<u16> = batch(&admitted, &BTreeMap::new(), 2).iter().map(|it| it.group.0).collect();
+        assert_eq!(groups, expected, "{free_bytes} bytes are free");
     }
 }
 
