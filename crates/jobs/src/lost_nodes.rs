@@ -30,7 +30,14 @@ impl LeaderJob for LostNodes {
             if view.group_count().is_none() {
                 return Ok(());
             }
-            let liveness = |node| self.census.liveness.of(node);
+            let reindexing = self.census.liveness.reindexing.borrow().clone();
+            let liveness = |node| {
+                let mut signs = self.census.liveness.of(node)?;
+                if reindexing.contains(&node) {
+                    signs.silent_for = signs.silent_for.min(lost_after / 2);
+                }
+                Some(signs)
+            };
             let silent = planning::long_silent(view, lost_after, &liveness);
             // Silence is measured anew after a restart, so the report must say which of these were overdue before.
             let unheard =
@@ -44,7 +51,9 @@ impl LeaderJob for LostNodes {
                 status.nodes.iter().any(|(holder, _)| holder == node)
                     || estimate_dependents(view, &status, &liveness, *node) != Dependents::None
             };
-            let needed: BTreeSet<NodeId> = silent.into_iter().filter(is_needed).collect();
+            let awaiting_room = planning::awaiting_room(view, &silent, &liveness);
+            let needed: BTreeSet<NodeId> =
+                silent.into_iter().filter(is_needed).chain(awaiting_room).collect();
             let remembered = WalkReport::of(&status).overdue.into_iter().flatten();
             for node in remembered.filter(|node| unheard.contains(node)).chain(needed.iter().copied()) {
                 if self.census.liveness.set_overdue(node) {

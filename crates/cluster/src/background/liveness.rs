@@ -93,6 +93,10 @@ pub struct Liveness {
     nodes: Mutex<BTreeMap<NodeId, NodeLiveness>>,
     /// The nodes that the last round did not ping.
     skipped: Mutex<Vec<NodeId>>,
+    /// The index disks that are out of use. Nobody pings them, since they store no blobs.
+    pub absent_index_disks: tokio::sync::watch::Sender<BTreeSet<NodeId>>,
+    /// The data disks that are silent because they rebuild their blob indexes.
+    pub reindexing: tokio::sync::watch::Sender<BTreeSet<NodeId>>,
 }
 
 impl Liveness {

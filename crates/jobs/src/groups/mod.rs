@@ -50,8 +50,11 @@ impl LeaderJob for GroupUpkeep {
 
     fn round<'a>(&'a mut self, view: &'a ClusterView) -> BoxFuture<'a, Result<(), Interrupted>> {
         Box::pin(async move {
+            let absent = self.liveness.absent_index_disks.borrow().clone();
             let is_up = |node: &&NodeId| {
-                view.present(**node).is_some() && self.liveness.of(**node).is_none_or(|it| !it.is_down())
+                view.present(**node).is_some()
+                    && !absent.contains(*node)
+                    && self.liveness.of(**node).is_none_or(|it| !it.is_down())
             };
             let open = view.raft_groups().further.iter().filter(|(_, entry)| entry.is_open());
             let stopped = open
@@ -70,6 +73,7 @@ impl LeaderJob for GroupUpkeep {
                     && info.roles.has(NodeRole::Metadata)
                     && !liveness.disk_failed
                     && !liveness.overdue
+                    && !absent.contains(id)
                 {
                     processes.insert(NodeAddress::parse(&info.address).process().map(str::to_owned));
                     let domain = [info.zone.clone(), info.host.clone()];

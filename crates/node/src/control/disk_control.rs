@@ -78,7 +78,16 @@ impl NodeControl {
                         .map_or(followers.contains(&node), |silent| !silent.is_zero())
                 };
                 let reported = self.reported_disks(&view, is_silent).await;
-                member.report.set_failed_disks(&disks::failed_nodes(&view, &reported));
+                let (mut failed, liveness) = (disks::failed_nodes(&view, &reported), &member.census.liveness);
+                let is_overdue = |node| liveness.of(node).is_some_and(|signs| signs.overdue);
+                failed.extend(
+                    followers.iter().filter(|node| disks::is_abandoned_index_disk(&view, **node, is_overdue)),
+                );
+                member.report.set_failed_disks(&failed);
+                liveness
+                    .absent_index_disks
+                    .send_replace(&failed - &BTreeSet::from_iter(view.storage_nodes()));
+                liveness.reindexing.send_replace(disks::reindexing_nodes(&view, &reported));
             }
             sleep(WATCH_INTERVAL).await;
         }

@@ -37,6 +37,30 @@ pub(super) fn failed_nodes(view: &ClusterView, disks: &[ServerDisk]) -> BTreeSet
     failed.filter_map(|disk| node_at(view, &disk.address)).collect()
 }
 
+/// Whether a node is an index disk whose server's data disks are all lost or overdue.
+pub(super) fn is_abandoned_index_disk(
+    view: &ClusterView,
+    node: NodeId,
+    is_overdue: impl Fn(NodeId) -> bool,
+) -> bool {
+    let server = |node: NodeId| server_of(&view.node(node)?.info.address);
+    let is_no_sign_of_life =
+        |other: NodeId| other != node && (server(other) != server(node) || is_overdue(other));
+    server(node).is_some() && view.storage_nodes().into_iter().all(is_no_sign_of_life)
+}
+
+/// The data disks that are starting beside index disks, which can take hours.
+pub(super) fn reindexing_nodes(view: &ClusterView, disks: &[ServerDisk]) -> BTreeSet<NodeId> {
+    let servers: BTreeSet<_> =
+        disks.iter().filter(|disk| disk.is_index_disk).map(|disk| server_of(&disk.address)).collect();
+    let starting = disks.iter().filter(|disk| {
+        disk.state == ServerDiskState::Starting && servers.contains(&server_of(&disk.address))
+    });
+    starting
+        .filter_map(|disk| node_at(view, &disk.address).filter(|node| disk.node == Some(node.to_string())))
+        .collect()
+}
+
 /// The nodes that stay away until an operator acts: their disks have failed, or were left out of `--disk`.
 pub(super) fn absent_nodes(view: &ClusterView, reported: Vec<ServerDisk>) -> BTreeSet<NodeId> {
     let absent = complete(view, reported).into_iter().filter(is_absent);
