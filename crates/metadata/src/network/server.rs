@@ -148,7 +148,7 @@ impl raft_server::Raft for RaftService {
         request: Request<Streaming<proto::SnapshotMessage>>,
     ) -> Result<Response<proto::SnapshotReply>, Status> {
         let (group, stream) = self.route(request)?;
-        if !group.has_room_for_data() {
+        if !group.has_room_for_snapshot() {
             return Err(no_room());
         }
         take_snapshot::take(&group, stream).await.map(Response::new)

@@ -88,6 +88,11 @@ impl Group {
         log_has_room && self.disk_free_bytes() >= self.reserve().command_floor()
     }
 
+    /// Whether there is space to start receiving a snapshot. The receiver checks again for each chunk.
+    pub(crate) fn has_room_for_snapshot(&self) -> bool {
+        self.has_room_for_entries(0) && self.disk_free_bytes() >= self.reserve().upkeep_floor()
+    }
+
     /// Whether there is space for commands that add data.
     pub(crate) fn has_room_for_data(&self) -> bool {
         !self.is_log_full() && self.disk_free_bytes() >= self.reserve().0

@@ -16,7 +16,7 @@ const SEGMENTS_HELD_MAX: u64 = 32;
 /// Starts a task that purges the log after each sync of the rows, and whenever pins have moved. It ends with the group.
 pub(super) fn start(group: &Arc<Group>, retention: Arc<Retention>) {
     // openraft takes the rows that it starts with for a snapshot, although what it has just applied again is not synced.
-    let unsynced = group.rows().pointer().applied;
+    let mut unsynced = group.rows().pointer().applied;
     let mut snapshots = group.raft().watch_snapshot_progress();
     let interval = group.settings().membership_interval;
     let group: Weak<Group> = Arc::downgrade(group);
@@ -25,6 +25,10 @@ pub(super) fn start(group: &Arc<Group>, retention: Arc<Retention>) {
         let (mut expired, mut expired_at) = (None, Instant::now());
         while !matches!(tokio::time::timeout(interval, snapshots.changed()).await, Ok(Err(_))) {
             let Some(group) = group.upgrade() else { return };
+            // A full log refuses the entry that a newer snapshot would take.
+            if unsynced.is_some() && group.parts.wal.is_low() && sync_rows(&group).await {
+                unsynced = None;
+            }
             let synced = snapshots.get().filter(|last| Some(*last) > unsynced).map(|last| last.index);
             let is_due = segment_age_max(&group).is_some_and(|age| expired_at.elapsed() >= age);
             if is_due && group.parts.wal.has_full_segments() {
@@ -44,6 +48,13 @@ pub(super) fn start(group: &Arc<Group>, retention: Arc<Retention>) {
             }
         }
     });
+}
+
+/// Makes the applied rows durable, and returns whether that worked.
+async fn sync_rows(group: &Group) -> bool {
+    let rows = Arc::clone(group.rows());
+    let Ok(synced) = esker_env::spawn_blocking(move || rows.engine().sync()).await else { return false };
+    synced.inspect_err(|error| tracing::warn!(%error, "can't sync the rows to purge the log")).is_ok()
 }
 
 /// A follower doesn't know what the others lack, and may lead next. So it keeps enough for one that is restarting, if

@@ -204,3 +204,15 @@ async fn a_snapshot_that_does_not_fit_is_given_up_and_taken_once_there_is_room()
     *joining.cluster.engine(JOINER).spare_bytes.lock().unwrap() = u64::MAX;
     joining.finish().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_below_its_reserve_takes_a_snapshot() {
+    let (joining, gate) = Joining::begin(short_log, 1).await;
+    joining.stall_after_snapshot(gate).await;
+    // The leader gives up the pinned log, so only another snapshot helps.
+    joining.cluster.disk(LEADER).limit_free_space(RESERVE_BYTES * 3 / 2);
+    let purged = joining.wait_until_log_is_short().await.purged_index;
+    joining.cluster.disk(JOINER).limit_free_space(RESERVE_BYTES / 2);
+    wait(&joining.leader, "the joiner catches up", |status| matched_by_joiner(status) >= purged).await;
+    joining.cluster.shutdown().await;
+}
