@@ -22,7 +22,8 @@ pub struct StorageOptions {
     /// New data is refused when the disk would have less than this left.
     pub free_space: FreeSpace,
     /// The memory for data on its way to the disk, for all puts together, in bytes. Each may take 256 KiB until its body
-    /// ends, however slowly that comes; one that gets none waits before it reads its body.
+    /// ends, however slowly that comes; one that gets none waits before it reads its body. Puts that gather fragments into runs
+    /// take up to 32 MiB for each disk on top of this.
     pub buffer_bytes: u64,
     /// How many reads of the disk run at once.
     pub reads_max: usize,

@@ -1,5 +1,5 @@
-//! What the store holds and has room for, as other nodes ask every other second: answered from memory, but for one
-//! system call.
+//! What the store holds and has room for, as other nodes ask every other second: answered from memory, but for two
+//! system calls.
 
 use crate::core::Core;
 use crate::log::storage_error;
@@ -30,7 +30,7 @@ impl Core {
         Ok(StorageUsage {
             capacity_bytes: space.total_bytes,
             free_bytes: space.available_bytes,
-            reserved_bytes: self.options.reserved_bytes(space),
+            reserved_bytes: self.log.reserved_bytes(space),
             blobs: totals.blobs,
             live_bytes: totals.bytes,
             dead_bytes,

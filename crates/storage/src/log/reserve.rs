@@ -5,7 +5,7 @@ use super::{
 };
 use crate::format::{FILE_HEADER_BYTES, FileHeader};
 use crate::telemetry;
-use esker_env::{Allocation, DiskResult, OpenMode, Permissions};
+use esker_env::{Allocation, DiskResult, DiskSpace, OpenMode, Permissions};
 use esker_kv::Reserve;
 use esker_rpc::StorageError;
 use std::sync::Arc;
@@ -131,10 +131,20 @@ impl Log {
         Ok(())
     }
 
+    /// Whether the blob index, which may be on another disk, has no room for new blobs.
+    fn is_index_full(&self) -> bool {
+        self.engine.spare_bytes() == 0
+    }
+
+    /// The part of the free space that uploads can't count on: all of it while the blob index is full.
+    pub(crate) fn reserved_bytes(&self, space: DiskSpace) -> u64 {
+        if self.is_index_full() { space.available_bytes } else { self.options.reserved_bytes(space) }
+    }
+
     /// Whether the disk can give so many bytes for this purpose.
     pub(crate) fn has_room(&self, purpose: Purpose, bytes: u64) -> Result<bool, StorageError> {
         let floor: fn(Reserve) -> u64 = match purpose {
-            Purpose::Data | Purpose::Coding if self.engine.spare_bytes() == 0 => return Ok(false),
+            Purpose::Data | Purpose::Coding if self.is_index_full() => return Ok(false),
             Purpose::Data => |reserve| reserve.0,
             Purpose::Coding => Reserve::coding_floor,
             Purpose::Move => Reserve::upkeep_floor,
