@@ -223,10 +223,10 @@ pub mod raft_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct RaftClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -257,18 +257,22 @@ pub mod raft_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RaftClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RaftClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RaftClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -311,9 +315,15 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/Append");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.raft.v1.Raft/Append",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("esker.raft.v1.Raft", "Append"));
             self.inner.unary(req, path, codec).await
@@ -326,7 +336,11 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/Vote");
             let mut req = request.into_request();
@@ -341,11 +355,18 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/PreVote");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.raft.v1.Raft/PreVote",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.raft.v1.Raft", "PreVote"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.raft.v1.Raft", "PreVote"));
             self.inner.unary(req, path, codec).await
         }
         /// Replaces the receiver's rows: one header, chunks, one footer.
@@ -356,11 +377,18 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/InstallSnapshot");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.raft.v1.Raft/InstallSnapshot",
+            );
             let mut req = request.into_streaming_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.raft.v1.Raft", "InstallSnapshot"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.raft.v1.Raft", "InstallSnapshot"));
             self.inner.client_streaming(req, path, codec).await
         }
         /// Gives the receiver's rows, as in InstallSnapshot, to a node that has lost its own. OUT_OF_RANGE if they are too old.
@@ -374,26 +402,43 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/ReadRows");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.raft.v1.Raft/ReadRows",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.raft.v1.Raft", "ReadRows"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.raft.v1.Raft", "ReadRows"));
             self.inner.server_streaming(req, path, codec).await
         }
         /// Tells a node that it is to lead next.
         pub async fn transfer_leader(
             &mut self,
             request: impl tonic::IntoRequest<super::TransferLeaderRequest>,
-        ) -> std::result::Result<tonic::Response<super::TransferLeaderReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::TransferLeaderReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/TransferLeader");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.raft.v1.Raft/TransferLeader",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.raft.v1.Raft", "TransferLeader"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.raft.v1.Raft", "TransferLeader"));
             self.inner.unary(req, path, codec).await
         }
         /// Forwards a command from a node that does not lead.
@@ -404,11 +449,18 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/Propose");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.raft.v1.Raft/Propose",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.raft.v1.Raft", "Propose"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.raft.v1.Raft", "Propose"));
             self.inner.unary(req, path, codec).await
         }
         /// Asks the leader for the log index up to which rows must be applied for a linearizable read.
@@ -419,11 +471,18 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.raft.v1.Raft/ReadIndex");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.raft.v1.Raft/ReadIndex",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.raft.v1.Raft", "ReadIndex"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.raft.v1.Raft", "ReadIndex"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -436,7 +495,7 @@ pub mod raft_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RaftServer.
@@ -465,7 +524,8 @@ pub mod raft_server {
         /// Server streaming response type for the ReadRows method.
         type ReadRowsStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::SnapshotMessage, tonic::Status>,
-            > + std::marker::Send
+            >
+            + std::marker::Send
             + 'static;
         /// Gives the receiver's rows, as in InstallSnapshot, to a node that has lost its own. OUT_OF_RANGE if they are too old.
         async fn read_rows(
@@ -476,7 +536,10 @@ pub mod raft_server {
         async fn transfer_leader(
             &self,
             request: tonic::Request<super::TransferLeaderRequest>,
-        ) -> std::result::Result<tonic::Response<super::TransferLeaderReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::TransferLeaderReply>,
+            tonic::Status,
+        >;
         /// Forwards a command from a node that does not lead.
         async fn propose(
             &self,
@@ -509,7 +572,10 @@ pub mod raft_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -553,7 +619,10 @@ pub mod raft_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -561,12 +630,21 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/Append" => {
                     #[allow(non_camel_case_types)]
                     struct AppendSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::AppendRequest> for AppendSvc<T> {
+                    impl<T: Raft> tonic::server::UnaryService<super::AppendRequest>
+                    for AppendSvc<T> {
                         type Response = super::AppendReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::AppendRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AppendRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::append(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::append(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -595,12 +673,21 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/Vote" => {
                     #[allow(non_camel_case_types)]
                     struct VoteSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::VoteRequest> for VoteSvc<T> {
+                    impl<T: Raft> tonic::server::UnaryService<super::VoteRequest>
+                    for VoteSvc<T> {
                         type Response = super::VoteReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::VoteRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::VoteRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::vote(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::vote(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -629,12 +716,21 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/PreVote" => {
                     #[allow(non_camel_case_types)]
                     struct PreVoteSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::VoteRequest> for PreVoteSvc<T> {
+                    impl<T: Raft> tonic::server::UnaryService<super::VoteRequest>
+                    for PreVoteSvc<T> {
                         type Response = super::VoteReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::VoteRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::VoteRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::pre_vote(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::pre_vote(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -663,15 +759,25 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/InstallSnapshot" => {
                     #[allow(non_camel_case_types)]
                     struct InstallSnapshotSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::ClientStreamingService<super::SnapshotMessage> for InstallSnapshotSvc<T> {
+                    impl<
+                        T: Raft,
+                    > tonic::server::ClientStreamingService<super::SnapshotMessage>
+                    for InstallSnapshotSvc<T> {
                         type Response = super::SnapshotReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<tonic::Streaming<super::SnapshotMessage>>,
+                            request: tonic::Request<
+                                tonic::Streaming<super::SnapshotMessage>,
+                            >,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::install_snapshot(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::install_snapshot(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -700,13 +806,24 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/ReadRows" => {
                     #[allow(non_camel_case_types)]
                     struct ReadRowsSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::ServerStreamingService<super::ReadRowsRequest> for ReadRowsSvc<T> {
+                    impl<
+                        T: Raft,
+                    > tonic::server::ServerStreamingService<super::ReadRowsRequest>
+                    for ReadRowsSvc<T> {
                         type Response = super::SnapshotMessage;
                         type ResponseStream = T::ReadRowsStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ReadRowsRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadRowsRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::read_rows(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::read_rows(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -735,15 +852,23 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/TransferLeader" => {
                     #[allow(non_camel_case_types)]
                     struct TransferLeaderSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::TransferLeaderRequest> for TransferLeaderSvc<T> {
+                    impl<
+                        T: Raft,
+                    > tonic::server::UnaryService<super::TransferLeaderRequest>
+                    for TransferLeaderSvc<T> {
                         type Response = super::TransferLeaderReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::TransferLeaderRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::transfer_leader(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::transfer_leader(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -772,12 +897,21 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/Propose" => {
                     #[allow(non_camel_case_types)]
                     struct ProposeSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::ProposeRequest> for ProposeSvc<T> {
+                    impl<T: Raft> tonic::server::UnaryService<super::ProposeRequest>
+                    for ProposeSvc<T> {
                         type Response = super::ProposeReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ProposeRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ProposeRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::propose(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::propose(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -806,12 +940,21 @@ pub mod raft_server {
                 "/esker.raft.v1.Raft/ReadIndex" => {
                     #[allow(non_camel_case_types)]
                     struct ReadIndexSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::ReadIndexRequest> for ReadIndexSvc<T> {
+                    impl<T: Raft> tonic::server::UnaryService<super::ReadIndexRequest>
+                    for ReadIndexSvc<T> {
                         type Response = super::ReadIndexReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ReadIndexRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadIndexRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::read_index(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::read_index(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -837,13 +980,25 @@ pub mod raft_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }

@@ -53,7 +53,17 @@ pub struct PutHeader {
 }
 /// Nested message and enum types in `PutHeader`.
 pub mod put_header {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Headroom {
         Unspecified = 0,
@@ -186,7 +196,17 @@ pub struct StripeTask {
 }
 /// Nested message and enum types in `StripeTask`.
 pub mod stripe_task {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Purpose {
         Unspecified = 0,
@@ -236,7 +256,17 @@ pub struct StripeOutcome {
 }
 /// Nested message and enum types in `StripeOutcome`.
 pub mod stripe_outcome {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Unspecified = 0,
@@ -432,7 +462,17 @@ pub struct Disk {
 }
 /// Nested message and enum types in `Disk`.
 pub mod disk {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Condition {
         Unspecified = 0,
@@ -500,7 +540,17 @@ pub struct Failure {
 }
 /// Nested message and enum types in `Failure`.
 pub mod failure {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Unspecified = 0,
@@ -562,10 +612,10 @@ pub mod storage_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct StorageClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -596,18 +646,22 @@ pub mod storage_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> StorageClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> StorageClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             StorageClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -650,27 +704,43 @@ pub mod storage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/Put");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Put",
+            );
             let mut req = request.into_streaming_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "Put"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Put"));
             self.inner.client_streaming(req, path, codec).await
         }
         /// Reads a range of a blob: pieces, or a failure in place of the next one.
         pub async fn get(
             &mut self,
             request: impl tonic::IntoRequest<super::GetRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::GetMessage>>, tonic::Status>
-        {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::GetMessage>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/Get");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Get",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "Get"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Get"));
             self.inner.server_streaming(req, path, codec).await
         }
         /// Deletes blobs for good.
@@ -681,11 +751,18 @@ pub mod storage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/Delete");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Delete",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "Delete"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Delete"));
             self.inner.unary(req, path, codec).await
         }
         /// The lengths of blobs.
@@ -696,11 +773,18 @@ pub mod storage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/Stat");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Stat",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "Stat"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Stat"));
             self.inner.unary(req, path, codec).await
         }
         /// Some blobs, in order.
@@ -711,11 +795,18 @@ pub mod storage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/List");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/List",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "List"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "List"));
             self.inner.unary(req, path, codec).await
         }
         /// Acknowledges states of placement groups.
@@ -726,11 +817,18 @@ pub mod storage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/Fence");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Fence",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "Fence"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Fence"));
             self.inner.unary(req, path, codec).await
         }
         /// What the node has room for.
@@ -741,11 +839,18 @@ pub mod storage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/Usage");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Usage",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "Usage"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Usage"));
             self.inner.unary(req, path, codec).await
         }
         /// Reads and verifies a whole blob, and returns its digest.
@@ -756,26 +861,43 @@ pub mod storage_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/Digest");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Digest",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "Digest"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Digest"));
             self.inner.unary(req, path, codec).await
         }
         /// Has the node's worker repair, move or recode stripes.
         pub async fn change_stripes(
             &mut self,
             request: impl tonic::IntoRequest<super::ChangeStripesRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeStripesReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeStripesReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/esker.storage.v1.Storage/ChangeStripes");
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/ChangeStripes",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("esker.storage.v1.Storage", "ChangeStripes"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "ChangeStripes"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -788,7 +910,7 @@ pub mod storage_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with StorageServer.
@@ -800,7 +922,9 @@ pub mod storage_server {
             request: tonic::Request<tonic::Streaming<super::PutMessage>>,
         ) -> std::result::Result<tonic::Response<super::PutReply>, tonic::Status>;
         /// Server streaming response type for the Get method.
-        type GetStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::GetMessage, tonic::Status>>
+        type GetStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::GetMessage, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Reads a range of a blob: pieces, or a failure in place of the next one.
@@ -842,7 +966,10 @@ pub mod storage_server {
         async fn change_stripes(
             &self,
             request: tonic::Request<super::ChangeStripesRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeStripesReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeStripesReply>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct StorageServer<T> {
@@ -865,7 +992,10 @@ pub mod storage_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -909,7 +1039,10 @@ pub mod storage_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -917,15 +1050,23 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/Put" => {
                     #[allow(non_camel_case_types)]
                     struct PutSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::ClientStreamingService<super::PutMessage> for PutSvc<T> {
+                    impl<
+                        T: Storage,
+                    > tonic::server::ClientStreamingService<super::PutMessage>
+                    for PutSvc<T> {
                         type Response = super::PutReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::PutMessage>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::put(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::put(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -954,13 +1095,24 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/Get" => {
                     #[allow(non_camel_case_types)]
                     struct GetSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::ServerStreamingService<super::GetRequest> for GetSvc<T> {
+                    impl<
+                        T: Storage,
+                    > tonic::server::ServerStreamingService<super::GetRequest>
+                    for GetSvc<T> {
                         type Response = super::GetMessage;
                         type ResponseStream = T::GetStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::GetRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::get(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::get(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -989,12 +1141,21 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/Delete" => {
                     #[allow(non_camel_case_types)]
                     struct DeleteSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::UnaryService<super::DeleteRequest> for DeleteSvc<T> {
+                    impl<T: Storage> tonic::server::UnaryService<super::DeleteRequest>
+                    for DeleteSvc<T> {
                         type Response = super::DoneReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::DeleteRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::delete(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::delete(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1023,12 +1184,21 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/Stat" => {
                     #[allow(non_camel_case_types)]
                     struct StatSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::UnaryService<super::StatRequest> for StatSvc<T> {
+                    impl<T: Storage> tonic::server::UnaryService<super::StatRequest>
+                    for StatSvc<T> {
                         type Response = super::StatReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::StatRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StatRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::stat(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::stat(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1057,12 +1227,21 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/List" => {
                     #[allow(non_camel_case_types)]
                     struct ListSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::UnaryService<super::ListRequest> for ListSvc<T> {
+                    impl<T: Storage> tonic::server::UnaryService<super::ListRequest>
+                    for ListSvc<T> {
                         type Response = super::ListReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ListRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::list(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::list(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1091,12 +1270,21 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/Fence" => {
                     #[allow(non_camel_case_types)]
                     struct FenceSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::UnaryService<super::FenceRequest> for FenceSvc<T> {
+                    impl<T: Storage> tonic::server::UnaryService<super::FenceRequest>
+                    for FenceSvc<T> {
                         type Response = super::DoneReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::FenceRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FenceRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::fence(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::fence(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1125,12 +1313,21 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/Usage" => {
                     #[allow(non_camel_case_types)]
                     struct UsageSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::UnaryService<super::UsageRequest> for UsageSvc<T> {
+                    impl<T: Storage> tonic::server::UnaryService<super::UsageRequest>
+                    for UsageSvc<T> {
                         type Response = super::UsageReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::UsageRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UsageRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::usage(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::usage(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1159,12 +1356,21 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/Digest" => {
                     #[allow(non_camel_case_types)]
                     struct DigestSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::UnaryService<super::DigestRequest> for DigestSvc<T> {
+                    impl<T: Storage> tonic::server::UnaryService<super::DigestRequest>
+                    for DigestSvc<T> {
                         type Response = super::DigestReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::DigestRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DigestRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::digest(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::digest(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1193,15 +1399,23 @@ pub mod storage_server {
                 "/esker.storage.v1.Storage/ChangeStripes" => {
                     #[allow(non_camel_case_types)]
                     struct ChangeStripesSvc<T: Storage>(pub Arc<T>);
-                    impl<T: Storage> tonic::server::UnaryService<super::ChangeStripesRequest> for ChangeStripesSvc<T> {
+                    impl<
+                        T: Storage,
+                    > tonic::server::UnaryService<super::ChangeStripesRequest>
+                    for ChangeStripesSvc<T> {
                         type Response = super::ChangeStripesReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ChangeStripesRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Storage>::change_stripes(&inner, request).await };
+                            let fut = async move {
+                                <T as Storage>::change_stripes(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1227,13 +1441,25 @@ pub mod storage_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
