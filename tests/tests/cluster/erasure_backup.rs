@@ -202,10 +202,10 @@ async fn six_disks_at_4_plus_2_are_salvaged_and_restored_without_two_of_three_vo
     let salvage =
         |disk: usize| run(esker().args(["salvage", repository, "--data-dir", text(&old.node(0).disk(disk))]));
     let check = || run(esker().args(["restore", repository, "--check"]));
-    others.iter().for_each(|disk| _ = salvage(*disk).success());
+    [others[0], voters[2], others[1]].into_iter().for_each(|disk| _ = salvage(disk).success());
     let too_few = check();
     assert!(too_few.code == Some(1) && too_few.stdout.contains("bucket \"parts\" version"), "{too_few:?}");
-    salvage(voters[2]).success();
+    salvage(others[2]).success();
     check().success();
 
     let restore = ["restore", repository, "--identity-key", text(&key), "--accept-data-loss"];
@@ -242,9 +242,10 @@ async fn coded_data_is_found_by_its_trailers_when_every_index_and_log_is_lost() 
     make_bucket(old.node(0).s3(), "bucket");
     send(old.node(0), Request::new("PUT", "/bucket/key").body(body.clone())).expect_status(200);
     old.run_erasure(0);
+    let (voters, _) = disks_by_vote(&old, 3);
     assert!(old.node_mut(0).stop().success());
     let repository = text(repository.path());
-    for disk in [1, 2].map(|disk| old.node(0).disk(disk)) {
+    for disk in [voters[0], voters[1]].map(|disk| old.node(0).disk(disk)) {
         for lost in ["kv/keyspaces", "wal"] {
             std::fs::remove_dir_all(disk.join(lost)).expect("the disk is ours");
         }

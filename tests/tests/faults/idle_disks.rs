@@ -83,6 +83,7 @@ fn data_disks_that_may_spin_down_are_not_touched_and_may_take_long_to_wake_but_n
 
     let spinning_up: Vec<_> = images.iter().map(Image::freeze).collect();
     let waking = std::thread::spawn(move || {
+        // sleep: the length of a spin-up is what the disks must survive.
         std::thread::sleep(Duration::from_secs(20));
         drop(spinning_up);
     });

@@ -149,6 +149,7 @@ async fn fill_and_add_a_disk(disks: usize, length: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the simulator adds disks to full stores"]
 async fn a_fifth_disk_makes_a_full_coded_store_writable() {
     fill_and_add_a_disk(4, 4_000_000).await;
 }

@@ -42,7 +42,6 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: Some(NodeRole::Metadata), metrics: esker_metadata::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_wal::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_node::usage::METRICS },
-    Part { role: Some(NodeRole::Metadata), metrics: esker_node::control::METRICS },
     Part { role: Some(NodeRole::Storage), metrics: esker_storage::METRICS },
     Part { role: Some(NodeRole::Storage), metrics: disks::METRICS },
     Part { role: None, metrics: esker_kv::METRICS },
@@ -53,6 +52,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: None, metrics: esker_node::certificates::METRICS },
     Part { role: None, metrics: OWN },
     Part { role: None, metrics: process::METRICS },
+    Part { role: Some(NodeRole::Metadata), metrics: esker_node::control::METRICS },
 ];
 
 /// Shows the metrics of the process.

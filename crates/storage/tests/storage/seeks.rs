@@ -26,6 +26,7 @@ async fn runs(fragments: usize, interval: Duration) -> Vec<usize> {
     let (store, length) = (&world.open().0, (fragments * FRAGMENT_BYTES) as u64);
     join_all((0..4).map(|number| async move {
         let body = body(content(number, length), FRAGMENT_BYTES).then(move |piece| async move {
+            // sleep: paused time sets the pace of the upload.
             sleep(interval).await;
             piece
         });
@@ -58,6 +59,7 @@ async fn scrubbing_rests_while_clients_use_the_disk() {
     put(&store, 0, 100).await;
     for (reads, millis) in [(0, 10), (200, 60), (0, 10)] {
         join_all((0..reads).map(|_| read_all(&store, blob(0), 100))).await;
+        // sleep: paused time ends the window in which load is measured.
         sleep(Duration::from_secs(1)).await;
         let began = Instant::now();
         store.scrub_step(1, &RateLimit::unlimited()).await.unwrap();
