@@ -92,14 +92,19 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
     let mut in_flight = BTreeMap::new();
     for (state, set) in view.placements().iter().zip(&current).filter(|(state, _)| state.moves()) {
         let change = changes.iter().find(|change| change.group == state.group);
-        let target = change.map_or(set, |change| &change.target);
+        let mut target = change.map_or(set, |change| &change.target);
         // Waiting for room is better than acknowledging writes with fewer copies.
-        let waits = only_loses(view, state, target)
+        let remaining: Vec<NodeId> =
+            state.target.iter().copied().filter(|node| keeps_data(view, *node)).collect();
+        if only_loses(view, state, target)
             && majority(target.len()) < majority(state.replicas.len())
-            && state.target.iter().all(|node| keeps_data(view, *node));
+            && remaining.len() > target.len()
+        {
+            target = &remaining;
+        }
         if can_finish(view, state, liveness) {
             in_flight.insert(state.group, state.target.clone());
-        } else if !target.is_empty() && *target != state.target && !waits {
+        } else if !target.is_empty() && *target != state.target {
             in_flight.insert(state.group, target.clone());
             planned.push(PlannedMove { group: state.group, epoch: state.epoch, target: target.clone() });
         }

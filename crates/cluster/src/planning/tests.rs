@@ -267,6 +267,8 @@ fn a_rebuild_on_a_full_node_waits_rather_than_lower_the_write_quorum() {
     let stuck = view(&[Active, Lost, Active, Active], &[(&[1, 2], &[1, 3])]);
     assert_eq!(targets_by(&stuck, &filled(&stuck, &[900, 0, 0, 0])), []);
     assert_eq!(targets_by(&stuck, &filled(&stuck, &[900, 0, 0, 900])), [(0, vec![1, 4])]);
+    let halved = view(&[Active, Lost, Lost, Lost, Active], &[(&[1, 2, 3], &[1, 4, 5])]);
+    assert_eq!(targets_by(&halved, &filled(&halved, &[900, 0, 0, 0, 0])), [(0, vec![1, 5])]);
 }
 
 #[test]
