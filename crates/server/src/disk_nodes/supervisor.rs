@@ -71,7 +71,8 @@ impl Supervisor {
             tracing::error!(disk = %machine.status(self.disk).path.display(), "restarting the disk's node, because {why}");
             machine.set_state(self.disk, DiskState::Starting);
             if index_disk.is_some()
-                && let Some(Err(error)) = machine.closing.run_until_cancelled(self.evict()).await
+                && let Some(Err(error)) =
+                    machine.closing.run_until_cancelled(self.evict(index_disk.as_ref())).await
             {
                 self.note_failure(&error);
                 continue;
@@ -97,7 +98,7 @@ impl Supervisor {
     }
 
     /// Takes the disk from a node that hangs on its index disk. Fails if it hangs on its own disk.
-    async fn evict(&mut self) -> Result<(), StartError> {
+    async fn evict(&mut self, index_disk: Option<&IndexDisk>) -> Result<(), StartError> {
         if timeout(RELEASE_TIMEOUT, self.await_release()).await.is_ok() {
             return Ok(());
         }
@@ -108,10 +109,11 @@ impl Supervisor {
         };
         timeout(Duration::from_secs(HANG_SECONDS), revoked).await.map_err(|_| hang())?;
         // An engine that stays in its place must close before it is opened again.
-        let last = self.machine.assignment.borrow();
-        if last.open.values().all(|open| Some(*open) != last.used[self.disk]) {
-            self.thread = None;
+        tokio::select! {
+            () = self.await_release() => {}
+            () = self.machine.await_loss(index_disk) => {}
         }
+        self.thread = None;
         Ok(())
     }
 
