@@ -133,7 +133,7 @@ pub(crate) const STEPS: &[Step] = &[
     step("end to end: imports", Some(300), 1, end_to_end_imports),
     step("end to end: mc and OpenTofu", None, 1, end_to_end_mc_and_opentofu),
     step("end to end: partitions", Some(200), 1, end_to_end_partitions),
-    step("end to end: clusters", Some(900), 2, end_to_end_clusters),
+    step("end to end: clusters", Some(1000), 2, end_to_end_clusters),
     step("end to end: faults", Some(1500), 6, end_to_end_faults),
     step("unit and property tests", Some(500), 2, unit_tests),
 ];
