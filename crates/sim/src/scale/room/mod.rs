@@ -1,6 +1,6 @@
 //! Disks of random sizes and equal weights are filled to between 50 and 100 %, and then fail, are replaced, added and drained.
 //!
-//! After each step the cluster must come to rest. It must then be whole and writable if the [`oracle`] finds a placement, or if
+//! After each step the cluster must come to rest. It must then be whole and writable if the `oracle` finds a placement, or if
 //! the status or an accepted drain promised that. A store whose disks all had room stays writable in any case.
 
 mod oracle;
