@@ -81,7 +81,8 @@ async fn a_full_disk_refuses_writes_keeps_reads_and_recovers() {
     assert!(bucket.get("after").await.expect("stored") == body);
 }
 
-#[tokio::test]
+// The client must notice that its idle connection was closed while this thread was blocked.
+#[tokio::test(flavor = "multi_thread")]
 async fn a_small_disk_that_the_index_has_filled_is_emptied_and_takes_objects_again() {
     let dir = scratch_dir();
     let _disk = SmallDisk::at(dir.path());
