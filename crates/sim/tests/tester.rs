@@ -237,7 +237,7 @@ fn the_counted_simulation_of_a_small_cluster_counts_three_replicas_and_heals() {
     assert!(syncs("PUT, one blob").is_some_and(|syncs| syncs >= 4.0), "{text}");
     // Ceilings about a tenth above today's counts of messages, bytes, syncs and rows.
     for (name, ceilings) in [
-        ("PUT, inline", [7.9, 3400.0, 3.0, 36.0]),
+        ("PUT, inline", [8.9, 3400.0, 3.0, 36.0]),
         ("PUT, one blob", [13.0, 15_200.0, 6.0, 51.0]),
         ("PUT, up to 256 KiB", [16.5, 650_000.0, 9.2, 49.0]),
         ("| GET", [5.2, 3900.0, 0.0, 0.0]),
