@@ -2,12 +2,12 @@
 
 use crate::transport::NodeAddress;
 use esker_index::records::NodeRecord;
-use esker_types::{NodeId, NodeInfo, NodeRole, NodeState};
+use esker_types::{NodeId, NodeRole, NodeState};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The cluster address of a disk's server, which is empty if it has none. None for a node that is no disk.
-pub fn server_of(info: &NodeInfo) -> Option<&str> {
-    let address = NodeAddress::parse(&info.address);
+pub fn server_of(address: &str) -> Option<&str> {
+    let address = NodeAddress::parse(address);
     address.disk().map(|_| address.process().unwrap_or_default())
 }
 
@@ -18,14 +18,14 @@ pub fn superseded(nodes: &[(NodeId, NodeRecord)]) -> BTreeSet<NodeId> {
     let index_disks = nodes.iter().filter(|(_, record)| record.state == NodeState::Active && !stores(record));
     let mut servers = BTreeMap::<&str, (u32, u32)>::new();
     for (server, weight) in
-        index_disks.filter_map(|(_, record)| Some((server_of(&record.info)?, record.info.weight)))
+        index_disks.filter_map(|(_, record)| Some((server_of(&record.info.address)?, record.info.weight)))
     {
         let (active, given) = servers.entry(server).or_insert((0, weight));
         (*active, *given) = (*active + 1, weight.min(*given));
     }
     servers.retain(|_, (active, given)| active >= given);
     let is_beside_one =
-        |record: &NodeRecord| server_of(&record.info).is_some_and(|it| servers.contains_key(it));
+        |record: &NodeRecord| server_of(&record.info.address).is_some_and(|it| servers.contains_key(it));
     nodes
         .iter()
         .filter(|(_, record)| stores(record) && is_beside_one(record))

@@ -1,12 +1,13 @@
 //! Asks servers about their disks, has failed ones drained, and takes replaced ones into use.
 
 use super::changes::ALIVE;
-use super::disks::{self, server_of};
+use super::disks;
 use super::node::{NodeControl, json};
 use super::status::ServerDisk;
 use crate::disks::{DiskError, DiskSet, DiskState, DiskStatus};
 use esker_cluster::ClusterView;
 use esker_env::OsDisk;
+use esker_rpc::index_disks::server_of;
 use esker_rpc::{AdminRequest, ControlError, DisksRequest};
 use esker_storage::DataDir;
 use esker_types::NodeId;

@@ -8,7 +8,7 @@ use esker_client::format::counted;
 use esker_cluster::ClusterView;
 use esker_cluster::stripe::Dependents;
 use esker_rpc::ControlError;
-use esker_rpc::transport::NodeAddress;
+use esker_rpc::index_disks::server_of;
 use esker_types::{NodeId, majority};
 use std::collections::BTreeSet;
 
@@ -16,12 +16,6 @@ use std::collections::BTreeSet;
 const LEFT_OUT: &str = "its server was started without it";
 /// The reason of a disk that has come back in the place of its replacement.
 const REPLACED: &str = "it is an old disk that was replaced";
-
-/// The cluster address of the server that has the disk at this address, empty if it has none. None for a node that is no disk.
-pub(super) fn server_of(address: &str) -> Option<&str> {
-    let address = NodeAddress::parse(address);
-    address.disk().map(|_| address.process().unwrap_or_default())
-}
 
 /// The node that takes part at an address.
 pub(super) fn node_at(view: &ClusterView, address: &str) -> Option<NodeId> {

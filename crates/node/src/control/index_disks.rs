@@ -1,11 +1,10 @@
 //! What operators are told about index disks, and about other nodes that keep the index and no data. Pure.
 
-use super::disks::server_of;
 use super::problems::name_of;
 use super::status::{Node, ServerDisk, ServerDiskState, Status};
 use esker_client::format::bytes;
 use esker_cluster::ClusterView;
-use esker_rpc::index_disks::superseded;
+use esker_rpc::index_disks::{server_of, superseded};
 use esker_types::{NodeInfo, NodeRole};
 
 /// With less free, a disk is nearly full. The shipped alert has the same threshold.
@@ -131,7 +130,8 @@ mod tests {
     #[test]
     fn an_index_disk_that_fills_up_is_a_warning_and_then_a_problem() {
         let counts = |free_bytes, full| {
-            let index_space = Some(IndexSpace { capacity_bytes: 1_000, free_bytes, full });
+            let index_space =
+                Some(IndexSpace { capacity_bytes: 1_000, free_bytes, full, ..IndexSpace::default() });
             let status = Status { nodes: vec![Node { index_space, ..Node::default() }], ..Status::default() };
             (warnings(&status).len(), problems(&status).len())
         };

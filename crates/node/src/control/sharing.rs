@@ -1,7 +1,7 @@
 //! Disks of a server that share a physical device or their free space. Pure.
 
-use super::disks::server_of;
 use super::status::{ServerDisk, ServerDiskState};
+use esker_rpc::index_disks::server_of;
 use std::collections::BTreeSet;
 
 /// Whether two disks draw on the same free space.

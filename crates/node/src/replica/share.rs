@@ -25,7 +25,7 @@ type Server<'a> = [&'a str; 3];
 impl Situation<'_> {
     pub(crate) fn should_hold(&self, own: NodeId) -> bool {
         let Some(record) = self.view.node(own) else { return false };
-        if self.is_needed(own) || server_of(&record.info).is_none() {
+        if self.is_needed(own) || server_of(&record.info.address).is_none() {
             return true;
         }
         let superseded = superseded(self.view.nodes());
@@ -81,7 +81,7 @@ fn holds(record: &NodeRecord) -> bool {
 }
 
 fn server(NodeRecord { info, .. }: &NodeRecord) -> Server<'_> {
-    [&info.zone, &info.host, server_of(info).unwrap_or(&info.address)]
+    [&info.zone, &info.host, server_of(&info.address).unwrap_or(&info.address)]
 }
 
 /// Spreads copies over zones, then hosts, then processes, with at most one on each disk.

@@ -1,12 +1,12 @@
 //! Margins where the failure of one device takes out several nodes: the disks on it, and for a while the data disks whose blob
 //! index it has. Pure.
 
-use crate::control::disks::server_of;
 use crate::control::sharing;
 use crate::control::status::{Margin, Redundancy, ServerDisk, ServerDiskState, Status};
 use crate::control::tolerance::{Dependency, NodeSet, survived};
 use esker_client::api::cluster::outlook::DiskMargins;
 use esker_cluster::ClusterView;
+use esker_rpc::index_disks::server_of;
 use esker_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,10 +1,10 @@
 //! Layouts in which one host or server has a majority, and the warnings that they deserve. Pure.
 
 use super::Host;
-use crate::control::disks::server_of;
 use crate::control::problems::name_of;
 use crate::control::status::{Node, Status};
 use esker_cluster::ClusterView;
+use esker_rpc::index_disks::server_of;
 use esker_types::{NodeId, NodeInfo, NodeRole, majority};
 use std::collections::{BTreeMap, BTreeSet};
 
