@@ -28,7 +28,7 @@ use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, Stor
 use esker_env::{Clock, Load};
 use esker_gateway::IdentityKeys;
 use esker_kv::Engine;
-use esker_rpc::{AdminApi, BlobStore, Control, Metadata};
+use esker_rpc::{AdminApi, BlobStore, Control, Metadata, Storage};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
 use esker_types::NodeRole;
 use futures::future::LocalBoxFuture;
@@ -88,43 +88,8 @@ impl Node {
         world: &World,
         words: &Words,
     ) -> Result<Node, StartError> {
-        let others = unjoined_node.address_book.all();
-        let opened = {
-            let (settings, world, dir) = (settings.clone(), world.clone(), unjoined_node.dir.clone());
-            let (words, others) = (words.clone(), others.clone());
-            let open = move || open_stores::roles(&settings, &words, &world, &dir, &others);
-            esker_env::spawn_blocking(open).await??
-        };
-        let Opened { engine, external, index, wal, storage } = opened;
-        let stores = wal.zip(engine.clone()).map(|(wal, engine)| Stores { wal: Arc::new(wal), engine });
-        let shared_engine = engine.filter(|_| external.is_none());
-        let engine = external.or_else(|| shared_engine.clone());
-        let scrub =
-            |engine| IndexScrub::start(engine, settings.maintenance_bytes_per_second, !others.is_empty());
-        let scrub = engine
-            .clone()
-            .filter(|_| world.engine.is_none())
-            .map(scrub)
-            .transpose()
-            .map_err(StartError::Runtime)?;
-        let peers = Others(unjoined_node.network.clone());
-        let known_nodes = damaged_index::helpers(index, &peers, &others, settled.cluster).await;
-        let incoming = unjoined_node.services.as_mut().and_then(|services| services.raft.take());
-        let host = Arc::new(ReplicaHost {
-            settings: settings.clone(),
-            world: world.clone(),
-            dir: unjoined_node.dir.clone(),
-            network: unjoined_node.network.clone(),
-            settled: settled.clone(),
-            shared_engine,
-            connections: incoming.map(replica_host::relay),
-            failure: watch::Sender::default(),
-            running: Mutex::default(),
-        });
-        if let Some(stores) = stores {
-            host.start(stores, index, known_nodes).await?;
-        }
-        damaged_index::forget(index, &unjoined_node.dir).await?;
+        let Local { host, engine, scrub, storage, has_others } =
+            Local::open(&mut unjoined_node, settled, settings, world, words).await?;
         let is_data_disk = settings.cluster.disk_node.is_some() && storage.is_some();
         let has_role = Arc::new(AtomicBool::new(host.replica().is_some()));
         let mut access = match host.replica() {
@@ -136,115 +101,57 @@ impl Node {
             let (offered, dir) = (unjoined_node.storage.clone(), unjoined_node.dir.clone());
             crate::lost_fences::offer(storage.clone(), offered, world.disk.clone(), dir, &mut access)?;
         }
-        let registrar = Arc::new(registrar(
-            &unjoined_node,
-            settled,
-            settings,
-            world,
-            &access,
-            storage.as_ref(),
-            has_role.clone(),
-        )?);
-        let is_restart = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
-        tokio::select! {
-            taken = take_in(&unjoined_node, settled, settings, world, &registrar) => taken?,
-            error = damaged_index::blocks_start(engine.as_deref().filter(|_| others.is_empty())) => return Err(error),
-        }
-        let (given, gone) = watch::channel(None);
-        access.go_on(follow(registrar.clone(), given));
-
-        if settled.begins.is_none() {
-            end_upgrade(&unjoined_node, settled, None, settings, world, &registrar).await;
-        }
-        if let Some(given) = settings.cluster.new_cluster.erasure {
-            let delay = if is_restart { Duration::ZERO } else { first_code::FORMING_TIME };
-            access.go_on(first_code::warn_if_ignored(given, delay, access.views.clone()));
-        }
-        access.go_on(level::follow(
-            registrar.proposals.clone(),
-            unjoined_node.dir.clone(),
-            world.disk.clone(),
-            unjoined_node.plain_calls.clone(),
-        ));
-
-        let identity_key = InForce::default();
-        let keeper = Arc::new(KeyKeeper {
-            in_force: identity_key.clone(),
-            node: unjoined_node.dir.node(),
-            dir: unjoined_node.dir.path().to_owned(),
-            disk: world.disk.clone(),
-            random: world.random.clone(),
-            metadata: access.metadata.clone(),
-            proposals: registrar.proposals.clone(),
-            views: access.views.clone(),
-            peers: registrar.peers.clone(),
-            plain_calls: unjoined_node.plain_calls.clone(),
-            has_peers: !settings.cluster.address().is_empty(),
-        });
-        access.go_on(keeper.clone().run());
-
-        let node = unjoined_node.dir.node();
-        let root_keys = RootRow {
-            metadata: access.metadata.clone(),
-            proposals: registrar.proposals.clone(),
-            identity_key: identity_key.clone(),
-            clock: access.clock.clone(),
-            random: world.random.clone(),
-            node: name_of(node, &(registrar.info)().address),
-            is_alone: settings.cluster.endpoint.is_none(),
-        };
-        let worker = unjoined_node.storage.worker.clone();
-        let own =
-            served.zip(storage.clone()).map(|(storage, losses)| OwnStorage { node, storage, losses, worker });
-        let nodes = Arc::new(StorageNodes::new(own, unjoined_node.dial.clone(), HealthOptions::default()));
-        let (sink, damage) = DamageSink::channel(DAMAGE_ROOM);
-        let options = StoreOptions::default();
-        let blobs = Arc::new(
-            ReplicatedStore::new(
-                access.proposer(world),
-                access.views.clone(),
-                nodes.clone(),
-                sink.clone(),
-                options,
-            )
-            .with_erasure_memory(world.erasure_memory.clone()),
-        );
-        let parts = background::BackgroundParts {
-            node,
-            peers: unjoined_node.founding.own().peers.len(),
-            access: &access,
-            nodes: nodes.clone(),
-            storage: storage.clone(),
-            blobs: blobs.clone(),
-            sink: sink.clone(),
-            damage,
-        };
-        let background = BackgroundWork::start(parts, settings, settled, world);
+        let start = Start { unjoined_node: &unjoined_node, settled, settings, world };
+        let registrar = Arc::new(start.registrar(&access, storage.as_ref(), has_role.clone())?);
+        let gone = start.join(&mut access, &registrar, engine.as_deref().filter(|_| !has_others)).await?;
+        let (keeper, root_keys) = start.keys(&mut access, &registrar);
+        let DataPath { nodes, blobs, damage, background } = start.data_path(&access, served, storage.clone());
         if let Some(remote) = access.remote.clone().filter(|_| settings.cluster.roles.has(NodeRole::Metadata))
         {
             let (host, slot, registrar) = (host.clone(), access.replicas.clone(), registrar.clone());
             let background = background.background.clone();
             access.go_on(ReplicaKeeper { host, slot, remote, registrar, has_role, background }.run());
         }
+        let claims = unjoined_node.network.identity().cluster.claims().clone();
+        let mut node = Node {
+            host,
+            load: access.load(world),
+            rivals: Arc::new(Rivals::new(claims, access.views.clone())),
+            unjoined_node,
+            engine,
+            scrub,
+            access,
+            storage,
+            blobs,
+            damage,
+            background,
+            identity_key: keeper.in_force.clone(),
+            root_keys,
+            gone,
+        };
+        node.serve_control(nodes, keeper, registrar.proposals.clone());
+        Ok(node)
+    }
+
+    /// Begins to answer operators and other nodes as a member.
+    fn serve_control(&mut self, nodes: Arc<StorageNodes>, keeper: Arc<KeyKeeper>, proposals: Proposals) {
+        let Node { host, unjoined_node, engine, access, blobs, rivals, background, root_keys, .. } = self;
+        let ReplicaHost { settings, world, settled, .. } = &**host;
         let liveness = background.background.liveness();
         let census = Census { proposer: access.proposer(world), nodes: nodes.clone(), liveness };
         let report = Report::new(Sources {
             cluster: settled.cluster,
-            node,
+            node: unjoined_node.dir.node(),
             views: access.views.clone(),
             metadata: access.metadata.clone(),
             replicas: access.replicas.clone(),
             engine: engine.clone(),
-
             background: background.background.clone(),
             census: census.clone(),
             clock: access.clock.clone(),
             address_book: unjoined_node.address_book.clone(),
             space: SpaceWatch::new(world, unjoined_node.dir.path(), settings.free_space()),
         });
-        let proposals = registrar.proposals.clone();
-        let claims = unjoined_node.network.identity().cluster.claims().clone();
-        let rivals = Arc::new(Rivals::new(claims, access.views.clone()));
         unjoined_node.control.become_member(Member {
             backups: Arc::new(BackupService {
                 cluster: settled.cluster,
@@ -274,22 +181,6 @@ impl Node {
         access.go_on(unjoined_node.control.clone().watch_disks());
         access.go_on(unjoined_node.control.clone().watch_space());
         access.go_on(unjoined_node.control.clone().call_roll(unjoined_node.dial.clone()));
-        Ok(Node {
-            host,
-            load: access.load(world),
-            unjoined_node,
-            engine,
-            scrub,
-            access,
-            storage,
-            blobs,
-            damage: sink,
-            rivals,
-            background,
-            identity_key,
-            root_keys,
-            gone,
-        })
     }
 
     /// The node's connection to the metadata layer.
@@ -418,37 +309,216 @@ impl Node {
     }
 }
 
-fn registrar(
-    unjoined_node: &UnjoinedNode,
-    settled: &Settled,
-    settings: &Settings,
-    world: &World,
-    access: &MetadataClient,
-    storage: Option<&Arc<NodeStore>>,
-    has_replica: Arc<AtomicBool>,
-) -> Result<Registrar, StartError> {
-    let space = world.disk.space(unjoined_node.dir.path()).map_err(DataDirError::Disk)?;
-    let (cluster, storage) = (settings.cluster.clone(), storage.cloned());
-    let info = move || {
-        // A disk that fails makes the node's share of the data smaller.
-        let disks = storage.as_ref().and_then(|storage| storage.capacity_bytes().ok());
-        let mut info = node_info(&cluster, disks.unwrap_or(space.total_bytes));
-        if !has_replica.load(Ordering::Relaxed) {
-            info.roles = cluster.roles_without(NodeRole::Metadata);
+/// What a node runs on its own disks, before it talks to its cluster.
+struct Local {
+    host: Arc<ReplicaHost>,
+    engine: Option<Arc<dyn Engine>>,
+    scrub: Option<IndexScrub>,
+    storage: Option<Arc<NodeStore>>,
+    /// Whether the node knows of other nodes.
+    has_others: bool,
+}
+
+impl Local {
+    async fn open(
+        unjoined_node: &mut UnjoinedNode,
+        settled: &Settled,
+        settings: &Settings,
+        world: &World,
+        words: &Words,
+    ) -> Result<Local, StartError> {
+        let others = unjoined_node.address_book.all();
+        let opened = {
+            let (settings, world, dir) = (settings.clone(), world.clone(), unjoined_node.dir.clone());
+            let (words, others) = (words.clone(), others.clone());
+            let open = move || open_stores::roles(&settings, &words, &world, &dir, &others);
+            esker_env::spawn_blocking(open).await??
+        };
+        let Opened { engine, external, index, wal, storage } = opened;
+        let stores = wal.zip(engine.clone()).map(|(wal, engine)| Stores { wal: Arc::new(wal), engine });
+        let shared_engine = engine.filter(|_| external.is_none());
+        let engine = external.or_else(|| shared_engine.clone());
+        let scrub =
+            |engine| IndexScrub::start(engine, settings.maintenance_bytes_per_second, !others.is_empty());
+        let scrub = engine
+            .clone()
+            .filter(|_| world.engine.is_none())
+            .map(scrub)
+            .transpose()
+            .map_err(StartError::Runtime)?;
+        let peers = Others(unjoined_node.network.clone());
+        let known_nodes = damaged_index::helpers(index, &peers, &others, settled.cluster).await;
+        let incoming = unjoined_node.services.as_mut().and_then(|services| services.raft.take());
+        let host = Arc::new(ReplicaHost {
+            settings: settings.clone(),
+            world: world.clone(),
+            dir: unjoined_node.dir.clone(),
+            network: unjoined_node.network.clone(),
+            settled: settled.clone(),
+            shared_engine,
+            connections: incoming.map(replica_host::relay),
+            failure: watch::Sender::default(),
+            running: Mutex::default(),
+        });
+        if let Some(stores) = stores {
+            host.start(stores, index, known_nodes).await?;
         }
-        info
-    };
-    Ok(Registrar {
-        cluster: settled.cluster,
-        node: unjoined_node.dir.node(),
-        info: Box::new(info),
-        proposals: Proposals(access.proposer(world)),
-        views: access.views.clone(),
-        peers: Arc::new(Others(unjoined_node.network.clone())),
-        address_book: unjoined_node.address_book.clone(),
-        replicas: access.replicas.clone(),
-        waiting: unjoined_node.waiting.clone(),
-    })
+        damaged_index::forget(index, &unjoined_node.dir).await?;
+        Ok(Local { host, engine, scrub, storage, has_others: !others.is_empty() })
+    }
+}
+
+/// What reads, writes and repairs the blobs of all nodes.
+struct DataPath {
+    nodes: Arc<StorageNodes>,
+    blobs: Arc<ReplicatedStore>,
+    damage: DamageSink,
+    background: BackgroundWork,
+}
+
+/// What the later steps of a start share.
+#[derive(Clone, Copy)]
+struct Start<'a> {
+    unjoined_node: &'a UnjoinedNode,
+    settled: &'a Settled,
+    settings: &'a Settings,
+    world: &'a World,
+}
+
+impl Start<'_> {
+    fn registrar(
+        self,
+        access: &MetadataClient,
+        storage: Option<&Arc<NodeStore>>,
+        has_replica: Arc<AtomicBool>,
+    ) -> Result<Registrar, StartError> {
+        let Start { unjoined_node, settled, settings, world } = self;
+        let space = world.disk.space(unjoined_node.dir.path()).map_err(DataDirError::Disk)?;
+        let (cluster, storage) = (settings.cluster.clone(), storage.cloned());
+        let info = move || {
+            // A disk that fails makes the node's share of the data smaller.
+            let disks = storage.as_ref().and_then(|storage| storage.capacity_bytes().ok());
+            let mut info = node_info(&cluster, disks.unwrap_or(space.total_bytes));
+            if !has_replica.load(Ordering::Relaxed) {
+                info.roles = cluster.roles_without(NodeRole::Metadata);
+            }
+            info
+        };
+        Ok(Registrar {
+            cluster: settled.cluster,
+            node: unjoined_node.dir.node(),
+            info: Box::new(info),
+            proposals: Proposals(access.proposer(world)),
+            views: access.views.clone(),
+            peers: Arc::new(Others(unjoined_node.network.clone())),
+            address_book: unjoined_node.address_book.clone(),
+            replicas: access.replicas.clone(),
+            waiting: unjoined_node.waiting.clone(),
+        })
+    }
+
+    /// Waits until the cluster has the node, and returns what tells of its dismissal. `only_index` is that of a lone node.
+    async fn join(
+        self,
+        access: &mut MetadataClient,
+        registrar: &Arc<Registrar>,
+        only_index: Option<&dyn Engine>,
+    ) -> Result<watch::Receiver<Option<Dismissal>>, StartError> {
+        let Start { unjoined_node, settled, settings, world } = self;
+        let is_restart = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
+        tokio::select! {
+            taken = take_in(unjoined_node, settled, settings, world, registrar) => taken?,
+            error = damaged_index::blocks_start(only_index) => return Err(error),
+        }
+        let (given, gone) = watch::channel(None);
+        access.go_on(follow(registrar.clone(), given));
+
+        if settled.begins.is_none() {
+            end_upgrade(unjoined_node, settled, None, settings, world, registrar).await;
+        }
+        if let Some(given) = settings.cluster.new_cluster.erasure {
+            let delay = if is_restart { Duration::ZERO } else { first_code::FORMING_TIME };
+            access.go_on(first_code::warn_if_ignored(given, delay, access.views.clone()));
+        }
+        access.go_on(level::follow(
+            registrar.proposals.clone(),
+            unjoined_node.dir.clone(),
+            world.disk.clone(),
+            unjoined_node.plain_calls.clone(),
+        ));
+        Ok(gone)
+    }
+
+    /// Begins to follow the identity key, with which the root keys are read.
+    fn keys(self, access: &mut MetadataClient, registrar: &Registrar) -> (Arc<KeyKeeper>, RootRow) {
+        let Start { unjoined_node, settings, world, .. } = self;
+        let identity_key = InForce::default();
+        let keeper = Arc::new(KeyKeeper {
+            in_force: identity_key.clone(),
+            node: unjoined_node.dir.node(),
+            dir: unjoined_node.dir.path().to_owned(),
+            disk: world.disk.clone(),
+            random: world.random.clone(),
+            metadata: access.metadata.clone(),
+            proposals: registrar.proposals.clone(),
+            views: access.views.clone(),
+            peers: registrar.peers.clone(),
+            plain_calls: unjoined_node.plain_calls.clone(),
+            has_peers: !settings.cluster.address().is_empty(),
+        });
+        access.go_on(keeper.clone().run());
+
+        let node = unjoined_node.dir.node();
+        let root_keys = RootRow {
+            metadata: access.metadata.clone(),
+            proposals: registrar.proposals.clone(),
+            identity_key,
+            clock: access.clock.clone(),
+            random: world.random.clone(),
+            node: name_of(node, &(registrar.info)().address),
+            is_alone: settings.cluster.endpoint.is_none(),
+        };
+        (keeper, root_keys)
+    }
+
+    /// `served` is the node's `storage` as other nodes see it.
+    fn data_path(
+        self,
+        access: &MetadataClient,
+        served: Option<Arc<dyn Storage>>,
+        storage: Option<Arc<NodeStore>>,
+    ) -> DataPath {
+        let Start { unjoined_node, settled, settings, world } = self;
+        let node = unjoined_node.dir.node();
+        let worker = unjoined_node.storage.worker.clone();
+        let own =
+            served.zip(storage.clone()).map(|(storage, losses)| OwnStorage { node, storage, losses, worker });
+        let nodes = Arc::new(StorageNodes::new(own, unjoined_node.dial.clone(), HealthOptions::default()));
+        let (sink, damage) = DamageSink::channel(DAMAGE_ROOM);
+        let options = StoreOptions::default();
+        let blobs = Arc::new(
+            ReplicatedStore::new(
+                access.proposer(world),
+                access.views.clone(),
+                nodes.clone(),
+                sink.clone(),
+                options,
+            )
+            .with_erasure_memory(world.erasure_memory.clone()),
+        );
+        let parts = background::BackgroundParts {
+            node,
+            peers: unjoined_node.founding.own().peers.len(),
+            access,
+            nodes: nodes.clone(),
+            storage,
+            blobs: blobs.clone(),
+            sink: sink.clone(),
+            damage,
+        };
+        let background = BackgroundWork::start(parts, settings, settled, world);
+        DataPath { nodes, blobs, damage: sink, background }
+    }
 }
 
 /// Tells the cluster what changed about the node, and the node when the cluster has given it up.
