@@ -3,6 +3,7 @@
 use super::{DiskNode, NewClusterSettings, SettingsError, invalid};
 use esker_tls::PkiFiles;
 use esker_types::{ClusterSettings as Agreed, ErasureMode, NodeRole, NodeRoles};
+use std::collections::BTreeSet;
 use std::num::{NonZeroU8, NonZeroU32};
 use std::time::Duration;
 
@@ -96,6 +97,24 @@ impl ClusterSettings {
     pub fn become_index_disk(&mut self, count: usize) {
         self.roles = self.roles_without(NodeRole::Storage);
         self.weight = u32::try_from(count).ok().and_then(NonZeroU32::new);
+    }
+
+    /// How the disk at `address` gets its cluster while no disk of its server has one. The index disks found it, if there are any.
+    pub fn beginning_of_disk(
+        &self,
+        address: &str,
+        data_disks: &[String],
+        index_disks: &[String],
+    ) -> Beginning {
+        let founders = if index_disks.is_empty() { data_disks } else { index_disks };
+        match &self.beginning {
+            _ if founders.iter().all(|founder| founder != address) => Beginning::Join(founders.to_vec()),
+            Beginning::Alone | Beginning::Peers(_) => {
+                let peers: BTreeSet<String> = founders.iter().cloned().chain(self.seeds()).collect();
+                Beginning::Peers(peers.into_iter().collect())
+            }
+            given => given.clone(),
+        }
     }
 
     /// The roles other than this one, unless it is the only one.

@@ -8,7 +8,6 @@ use super::net::{PORT, SimConnect};
 use esker_node::settings::{Beginning, DiskNode, Disks, Settings};
 use esker_rpc::transport::{Accepted, Connect, Plane, Switchboard};
 use futures::future::BoxFuture;
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -52,17 +51,18 @@ impl Server {
         let (cluster, disks, address) = (&mut settings.cluster, &all[self.disks.clone()], own.address());
         let (local, seeds) = (disks.iter().map(|disk| disk.address()), cluster.seeds());
         let siblings: Vec<String> = local.filter(|other| *other != address).collect();
-        let founding = disks.iter().find_map(|disk| disk.index_disk).filter(|it| *it == IndexDisks::Founders);
-        let founders = disks.iter().filter(|disk| disk.index_disk == founding).map(|disk| disk.address());
         let data_disks = disks.iter().filter(|disk| disk.index_disk.is_none());
         settings.disks =
             own.index_disk.map(|_| Disks::new(data_disks.map(|disk| disk.name.clone().into()).collect()));
-        if own.index_disk != founding || disks.iter().any(|disk| disk.is_member()) {
-            cluster.beginning = Beginning::Join(siblings.clone());
-        } else if !matches!(cluster.beginning, Beginning::Join(_)) {
-            let peers: BTreeSet<String> = founders.chain(seeds.clone()).collect();
-            cluster.beginning = Beginning::Peers(peers.into_iter().collect());
-        }
+        let of_kind = |kind| -> Vec<String> {
+            disks.iter().filter(|disk| disk.index_disk == kind).map(|disk| disk.address()).collect()
+        };
+        cluster.beginning = match disks.iter().any(|disk| disk.is_member()) {
+            true => Beginning::Join(siblings.clone()),
+            false => {
+                cluster.beginning_of_disk(&address, &of_kind(None), &of_kind(Some(IndexDisks::Founders)))
+            }
+        };
         cluster.host = Some(self.name.clone());
         cluster.disk_node = Some(DiskNode {
             address,
