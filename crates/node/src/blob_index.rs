@@ -6,7 +6,7 @@
 use crate::replica;
 use crate::settings::{IndexDisk, Settings};
 use crate::start_error::StartError;
-use esker_env::{Disk, DiskResult, Permissions, read_file, write_atomically};
+use esker_env::{Disk, DiskResult, OsDisk, Permissions, read_file, write_atomically};
 use esker_kv::Engine;
 use esker_storage::{DataDir, DataDirError};
 use esker_types::NodeId;
@@ -46,17 +46,19 @@ pub fn external(settings: &Settings, node: NodeId) -> Option<PathBuf> {
 }
 
 /// Prepares the [external] directory, and empties it unless the node used it last.
+///
+/// Only the record goes through `disk`, whose calls count for the data disk's health. Like its engine, the directory bypasses it.
 pub(crate) fn move_out(settings: &Settings, disk: &dyn Disk, dir: &DataDir) -> DiskResult<()> {
     let Some(index_disk) = index_disk(settings) else { return Ok(()) };
     let folder = folder(index_disk, dir.node());
     if recorded(disk, dir.path())? != Some(index_disk.node) {
         tracing::info!(to = %index_disk.path.display(), "keeping the blob index on an index disk");
-        disk.remove_dir_all(&folder)?;
+        OsDisk.remove_dir_all(&folder)?;
         let line = format!("{}\n", index_disk.node);
         write_atomically(disk, &dir.path().join(RECORD), line.as_bytes(), Permissions::Default)?;
     }
     esker_metric::label_directory(&folder, dir.path());
-    disk.create_dir_all(&DataDir::kv_in(&folder))
+    OsDisk.create_dir_all(&DataDir::kv_in(&folder))
 }
 
 /// Whether the rows of blobs in the data directory's own engine are stale.
