@@ -4,6 +4,7 @@
 
 pub mod backing;
 pub mod known_disks;
+pub mod mount_point;
 pub mod plan;
 pub mod survey;
 

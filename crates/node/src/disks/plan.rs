@@ -1,6 +1,7 @@
 //! Decides from what the disks hold which of them get a node, and whether a store may form. Pure.
 
 use super::backing::{Backing, shared_devices};
+use super::mount_point::{check_all_mounted, check_new_path};
 use super::survey::{Content, Survey};
 use crate::disks::DiskState;
 use crate::disks::known_disks::KnownDisks;
@@ -18,6 +19,8 @@ pub struct Rules {
     pub without_data: WithoutData,
     /// Whether other processes can reach this one.
     pub is_reachable: bool,
+    /// How many of the disks, at their end, are index disks.
+    pub index_disks: usize,
 }
 
 /// How the process starts.
@@ -48,13 +51,15 @@ pub fn plan(disks: &[Survey], rules: Rules) -> Result<Plan, String> {
         disks.iter().any(|disk| disk.node().map_or(disk.path == *path, |found| found == *node))
     };
     let may_join = known.nodes.iter().all(is_accounted_for);
-    let state = |disk: &Survey| match &disk.content {
+    let state = |(at, disk): (usize, &Survey)| match &disk.content {
         Content::Unusable(why) => DiskState::Failed(why.clone()),
         Content::Missing if has_store => DiskState::Failed(MISSING.to_owned()),
         Content::Empty if has_store && (!may_join || known.paths.contains(&disk.path)) => DiskState::Empty,
+        Content::Empty if has_store => check_new_path(disks, at, rules.index_disks, rules.shared_device)
+            .map_or_else(DiskState::Failed, |()| DiskState::Starting),
         Content::Missing | Content::Empty | Content::Node { .. } => DiskState::Starting,
     };
-    let states: Vec<DiskState> = disks.iter().map(state).collect();
+    let states: Vec<DiskState> = disks.iter().enumerate().map(state).collect();
     for (at, disk) in disks.iter().enumerate() {
         for (other, state) in disks[..at].iter().zip(&states) {
             check_apart(other, disk)?;
@@ -169,7 +174,7 @@ fn check_all_empty(disks: &[Survey], rules: Rules) -> Result<(), String> {
         format!("{why}. No other disk has a store, and a new one is made only if all disks are empty")
     })?;
     match rules.without_data {
-        WithoutData::Create => Ok(()),
+        WithoutData::Create => check_all_mounted(disks, rules.index_disks, rules.shared_device),
         WithoutData::Refuse => {
             Err("no disk has data, and require_data forbids a new store. Mount the disks; if \
                                     this is a new server, start it once without require_data"
@@ -219,8 +224,12 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const RULES: Rules =
-        Rules { shared_device: SharedDevice::Refused, without_data: WithoutData::Create, is_reachable: true };
+    const RULES: Rules = Rules {
+        shared_device: SharedDevice::Refused,
+        without_data: WithoutData::Create,
+        is_reachable: true,
+        index_disks: 0,
+    };
 
     /// A disk for each letter, on a device of its own: missing, empty, unusable, a member of store `a` or `b`, or a node that
     /// is forming. Nodes know the first three paths and their nodes.
@@ -246,6 +255,7 @@ mod tests {
                 real_path: path(number),
                 device,
                 backing,
+                position: crate::disks::mount_point::Position::default(),
                 content,
                 known,
                 last_start,
@@ -306,6 +316,23 @@ mod tests {
         refused(&shared("aaa"), RULES, "--allow-shared-device");
         assert!(plan(&shared("aee"), RULES).is_ok());
         assert!(plan(&shared("eee"), Rules { shared_device: SharedDevice::Allowed, ..RULES }).is_ok());
+    }
+
+    #[test]
+    fn a_bare_mount_point_gets_no_new_node_but_keeps_the_one_that_it_has() {
+        let last_bare = |letters: &str| {
+            let mut disks = disks(letters);
+            disks[letters.len() - 1].position.is_on_parent = true;
+            disks
+        };
+        let starts = |letters, rules| {
+            plan(&last_bare(letters), rules).unwrap().states.iter().all(DiskState::is_active)
+        };
+        refused(&last_bare("eee"), RULES, "/d3 can't be used: no disk seems to be mounted");
+        refused(&last_bare("eeee"), Rules { index_disks: 2, ..RULES }, "/d4 can't be used");
+        assert!(!starts("aaae", RULES) && starts("aaa", RULES));
+        assert!(starts("aaae", Rules { shared_device: SharedDevice::Allowed, ..RULES }));
+        assert!(starts("eeee", Rules { index_disks: 1, ..RULES }), "the only index disk may be the system's");
     }
 
     /// The first and the last disk are partitions of one device.

@@ -1,6 +1,7 @@
 //! Looks at what a disk holds, before a node is started there.
 
 use super::backing::Backing;
+use super::mount_point::{Position, check_all_mounted};
 use super::plan::{MISSING, check_all_present, check_apart, check_own_device, check_together};
 use crate::disks::known_disks::KnownDisks;
 use crate::rejoin;
@@ -29,6 +30,8 @@ pub struct Survey {
     pub device: Option<u64>,
     /// The hardware below that file system.
     pub backing: Backing,
+    /// Whether that file system may be borrowed.
+    pub position: Position,
     /// What the directory holds.
     pub content: Content,
     /// The disks that its node has seen in use.
@@ -70,6 +73,10 @@ impl Survey {
             },
             Err(error) => format!("can't start a thread: {error}"),
         };
+        Survey::unusable(path, why)
+    }
+
+    pub(super) fn unusable(path: &Path, why: String) -> Survey {
         let (path, content) = (path.to_owned(), Content::Unusable(why));
         let (known, last_start) = (KnownDisks::default(), LastStart::Unknown);
         Survey {
@@ -77,6 +84,7 @@ impl Survey {
             path,
             device: None,
             backing: Backing::default(),
+            position: Position::default(),
             content,
             known,
             last_start,
@@ -94,16 +102,23 @@ pub async fn check_separate(disks: &Disks) -> Result<(), String> {
             check_own_device(other, disk, disks.shared_device)?;
         }
     }
-    check_all_present(&surveys, MISSING)
+    check_all_present(&surveys, MISSING)?;
+    check_all_mounted(&surveys, disks.index_disks, disks.shared_device)
 }
 
 fn look(disk: &dyn Disk, path: &Path, others: &[PathBuf]) -> Survey {
     let resolved = |part: &Path| Some(part.canonicalize().ok()?.join(path.strip_prefix(part).ok()?));
     let real_path = path.ancestors().find_map(resolved).unwrap_or_else(|| path.to_owned());
-    let device = path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system);
+    let device_of =
+        |path: &Path| path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system);
+    let device = device_of(path);
+    let is_on = |other: &Path| device.is_some() && device_of(other) == device;
+    // A container has a root of its own, but gets `/etc/hosts` from its host.
+    let is_on_root = is_on(Path::new("/")) || is_on(Path::new("/etc/hosts"));
     Survey {
         path: path.to_owned(),
         backing: device.map(|device| Backing::of(disk, &real_path, device)).unwrap_or_default(),
+        position: Position { is_on_parent: real_path.parent().is_some_and(is_on), is_on_root },
         real_path,
         device,
         content: content(disk, path, others).unwrap_or_else(|error| Content::Unusable(error.to_string())),

@@ -46,6 +46,17 @@ pub(super) struct Layout<'a> {
 }
 
 impl Layout<'_> {
+    /// The index disks whose nodes the data disks have seen leave the cluster. Such a node starts, and learns of that only later.
+    pub(super) fn removed_index_disks(&self) -> Vec<NodeId> {
+        let (data_disks, index_disks) = self.surveys.split_at(self.data_disks);
+        let was_seen = |disk: &&Survey| data_disks.iter().any(|it| it.known.paths.contains(&disk.path));
+        let is_forgotten = |node: &NodeId| {
+            data_disks.iter().all(|it| !it.known.nodes.contains_key(node))
+                && self.holdings.iter().all(|it| it.index_disk != Some(*node))
+        };
+        index_disks.iter().filter(was_seen).filter_map(Survey::node).filter(is_forgotten).collect()
+    }
+
     /// Why the process must not start, if so.
     pub(super) fn check(&self) -> Result<(), String> {
         let Layout { surveys, states, holdings, data_disks, is_reachable } = *self;
@@ -96,19 +107,26 @@ pub(super) struct Assignment {
     pub(super) open: BTreeMap<usize, NodeId>,
     /// For each data disk, the node of the index disk that it uses or last used.
     pub(super) used: Vec<Option<NodeId>>,
+    /// These are never chosen.
+    removed: Vec<NodeId>,
 }
 
 impl Assignment {
-    pub(super) fn new(data_disks: &[Holdings]) -> Assignment {
-        Assignment { open: BTreeMap::new(), used: data_disks.iter().map(|it| it.index_disk).collect() }
+    pub(super) fn new(data_disks: &[Holdings], removed: Vec<NodeId>) -> Assignment {
+        Assignment {
+            open: BTreeMap::new(),
+            used: data_disks.iter().map(|it| it.index_disk).collect(),
+            removed,
+        }
     }
 
     /// Chooses for a data disk that is about to start. A move costs a rebuild, so it stays unless its index disk is crowded.
     pub(super) fn choose(&mut self, disk: usize) -> Option<(usize, NodeId)> {
         let last = self.used[disk].take();
-        let share = self.used.len().div_ceil(self.open.len().max(1));
         let load = |node: NodeId| self.used.iter().filter(|used| **used == Some(node)).count();
         let open = self.open.iter().map(|(position, node)| (*position, *node));
+        let open = open.filter(|(_, node)| !self.removed.contains(node));
+        let share = self.used.len().div_ceil(open.clone().count().max(1));
         let chosen = open.min_by_key(|(_, node)| (last != Some(*node) || load(*node) >= share, load(*node)));
         self.used[disk] = chosen.map(|(_, node)| node);
         chosen
@@ -127,9 +145,11 @@ mod tests {
             used in prop::collection::vec(prop::option::of((0..4_u64).prop_map(NodeId)), 1..25),
         ) {
             let disks = used.len();
-            let mut assignment = Assignment { open: (0..index_disks).zip((0..).map(NodeId)).collect(), used };
+            let open = (0..=index_disks).zip((0..).map(NodeId)).collect();
+            let mut assignment = Assignment { open, used, removed: vec![NodeId(index_disks as u64)] };
             let mut start = || (0..disks).map(|disk| assignment.choose(disk).unwrap().0).collect::<Vec<_>>();
             let chosen = start();
+            prop_assert!(!chosen.contains(&index_disks));
             for position in 0..index_disks {
                 prop_assert!(chosen.iter().filter(|it| **it == position).count() <= disks.div_ceil(index_disks));
             }

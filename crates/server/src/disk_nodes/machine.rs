@@ -13,8 +13,7 @@ use esker_node::settings::{
     Beginning, DataDirs, DiskNode, IndexDisk, RootKeys, Settings, SharedDevice, WithoutData,
 };
 use esker_rpc::transport::Switchboard;
-use esker_types::NodeId;
-use std::collections::BTreeSet;
+use esker_types::{NodeId, NodeRole, NodeState};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,12 +131,17 @@ impl Machine {
         }
     }
 
-    /// Forgets the nodes that the cluster has removed. Those that run may have yet to register.
+    /// Forgets the nodes that the cluster has removed, and the index disks that it has lost. Those that run may have yet to register.
     pub(super) fn forget_removed(&self, view: &ClusterView) {
         let states = self.states.borrow().clone();
         let runs = |node| states.iter().any(|disk| disk.node == Some(node) && disk.state.is_active());
-        self.known
-            .send_modify(|known| known.nodes.retain(|node, _| runs(*node) || view.node(*node).is_some()));
+        let is_expected = |node| {
+            view.node(node).is_some_and(|record| {
+                record.takes_part()
+                    || record.state == NodeState::Lost && record.info.roles.has(NodeRole::Storage)
+            })
+        };
+        self.known.send_modify(|known| known.nodes.retain(|node, _| runs(*node) || is_expected(*node)));
     }
 
     /// Whether another disk has already dealt with the root keys in the settings, at this start or an earlier one. This one
@@ -167,20 +171,15 @@ impl Machine {
         let siblings: Vec<String> = local.iter().filter(|other| **other != address).cloned().collect();
         let mut settings = self.settings.clone();
         let (seeds, disks) = (settings.cluster.seeds(), local.len());
-        let index_disks = &local[settings.disks.as_ref().map_or(disks, |it| it.data_disks().len())..];
-        let founders = if index_disks.is_empty() { &local[..] } else { index_disks };
+        let (data_disks, index_disks) =
+            local.split_at(settings.disks.as_ref().map_or(disks, |it| it.data_disks().len()));
         if is_index_disk {
             settings.cluster.become_index_disk(index_disks.len());
         }
-        settings.cluster.beginning = match (occasion, &self.settings.cluster.beginning) {
-            (Occasion::FirstStart, _) if !founders.contains(&address) => Beginning::Join(founders.to_vec()),
-            (Occasion::FirstStart, Beginning::Alone | Beginning::Peers(_)) => {
-                let peers: BTreeSet<String> = founders.iter().cloned().chain(seeds.clone()).collect();
-                Beginning::Peers(peers.into_iter().collect())
-            }
-            (Occasion::FirstStart, given) => given.clone(),
+        settings.cluster.beginning = match occasion {
+            Occasion::FirstStart => settings.cluster.beginning_of_disk(&address, data_disks, index_disks),
             // Not the seeds, which may have become another cluster since.
-            (Occasion::BesideMember | Occasion::Rebuild, _) => Beginning::Join(siblings.clone()),
+            Occasion::BesideMember | Occasion::Rebuild => Beginning::Join(siblings.clone()),
         };
         let (others, is_restarted) = ([siblings, seeds].concat(), occasion == Occasion::Rebuild);
         settings.cluster.disk_node = Some(DiskNode { address, others, disks, is_restarted, index_disk });

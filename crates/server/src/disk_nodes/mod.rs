@@ -3,7 +3,6 @@
 mod index_disks;
 mod local_node;
 mod machine;
-mod mount_point;
 mod node_thread;
 mod siblings;
 mod supervisor;
@@ -82,7 +81,12 @@ impl DiskNodes {
         let surveys =
             join_all((0..).zip(&disks.paths).map(|(disk, path)| Survey::of(path, others(disk)))).await;
         let (shared_device, without_data) = (disks.shared_device, settings.without_data);
-        let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
+        let rules = Rules {
+            shared_device,
+            without_data,
+            is_reachable: endpoint.is_some(),
+            index_disks: disks.index_disks,
+        };
         let Plan { has_member, states, mut known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
         let (holdings, data_disks) =
             (join_all(surveys.iter().map(Holdings::of)).await, disks.data_disks().len());
@@ -90,6 +94,7 @@ impl DiskNodes {
         let layout =
             Layout { surveys: &surveys, states: &states, holdings: &holdings, data_disks, is_reachable };
         layout.check().map_err(StartError::Disk)?;
+        let assignment = Assignment::new(&holdings[..data_disks], layout.removed_index_disks());
         // A new data disk waits for the index disks. Until it has a node, a restart must not take it for one that is unmounted.
         known.paths.retain(|path| {
             surveys.iter().any(|survey| {
@@ -135,7 +140,7 @@ impl DiskNodes {
             states,
             surveys: watch::Sender::new(surveys),
             known: watch::Sender::new(known),
-            assignment: watch::Sender::new(Assignment::new(&holdings[..data_disks])),
+            assignment: watch::Sender::new(assignment),
             waiting,
             new_keys: root::random_keys(&*world.random),
             kept_keys: watch::Sender::default(),

@@ -3,9 +3,9 @@
 //! It runs on the runtime of the process, and never touches the disk.
 
 use super::machine::{Machine, Occasion};
-use super::mount_point::check_mounted;
 use super::node_thread::{End, Event, NodeThread, PANICKED};
 use super::watchdog::{Calls, VANISHED};
+use esker_node::disks::mount_point::check_mounted;
 use esker_node::disks::plan::{MISSING, check_apart, check_own_device, check_together};
 use esker_node::disks::survey::{Content, HANG_SECONDS, Survey};
 use esker_node::disks::{DiskError, DiskState, DiskStatus, StartRequest};
@@ -246,9 +246,12 @@ impl Supervisor {
             Content::Unusable(why) => return Err(why.clone()),
             Content::Empty | Content::Node { .. } => {}
         }
-        check_mounted(machine, &survey).await?;
         let (states, surveys) = (machine.states.borrow().clone(), machine.surveys.borrow().clone());
-        for (other, _) in surveys.iter().zip(states).filter(|(_, status)| status.state.is_active()) {
+        let running = surveys.iter().zip(&states).filter(|(_, status)| status.state.is_active());
+        let siblings =
+            running.clone().filter(|(_, status)| status.is_index_disk == states[self.disk].is_index_disk);
+        check_mounted(&survey, &siblings.map(|(other, _)| other).collect::<Vec<_>>(), machine.shared_device)?;
+        for (other, _) in running {
             check_apart(other, &survey)?;
             check_together(other, &survey, machine.shared_device)?;
             // A server whose disks have shared a device all along may have nowhere else to put a replacement.
