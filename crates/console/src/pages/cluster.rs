@@ -113,7 +113,7 @@ fn coding(erasure: &Erasure, redundancy: Option<&Redundancy>) -> Markup {
         .walk
         .as_ref()
         .filter(|walk| !walk.outdated || walk.damaged > 0)
-        .map_or_else(unknown, |walk| count(walk.damaged));
+        .map_or_else(unknown, |walk| count(walk.lacking_shards()));
     html! {
         (view::figures(&[
             ("Code for new data", code),
@@ -296,4 +296,17 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     };
     cx.store.send(call.request().query("node", cx.params.required("target")?)).await?;
     Ok(Outcome::done(done))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_client::api::cluster::erasure::Walk;
+
+    #[test]
+    fn stripes_still_lack_shards_after_their_loss_was_accepted() {
+        let walk = Some(Walk { damaged: 1, accepted_losses: 9, ..Walk::default() });
+        let page = coding(&Erasure { walk, ..Erasure::default() }, None).into_string();
+        assert!(page.contains("Stripes lacking shards</dt><dd>10<"), "{page}");
+    }
 }

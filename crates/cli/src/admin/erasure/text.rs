@@ -62,14 +62,15 @@ pub(super) fn backlog(backlog: &Backlog) -> String {
 
 /// `stripes_now` is exact, while the walk's counts are as old as the walk.
 fn walk(walk: &Walk, stripes_now: u64) -> String {
-    let Walk { stripes, damaged, without_spare, unavailable, unreadable, misplaced, .. } = walk;
+    let Walk { stripes, without_spare, unavailable, unreadable, misplaced, .. } = walk;
     let when = match (walk.running, walk.age_seconds) {
         (true, _) => "a check is running".to_owned(),
         (false, age) => format!("checked {} ago", span(age.unwrap_or(0))),
     };
-    let (damaged, lost) = match walk.accepted_losses {
-        0 => (*damaged, format!("{unreadable} lost")),
-        accepted => (damaged + accepted, format!("{} lost ({accepted} accepted)", unreadable + accepted)),
+    let damaged = walk.lacking_shards();
+    let lost = match walk.accepted_losses {
+        0 => format!("{unreadable} lost"),
+        accepted => format!("{} lost ({accepted} accepted)", unreadable + accepted),
     };
     let counts = format!(
         "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unavailable} unreachable, {lost}, {misplaced} misplaced"
@@ -112,10 +113,11 @@ pub(super) fn status(erasure: &Erasure) -> String {
         table(&["NODE", "ADDRESS", "STATE", "SHARDS", "SIZE", "TO CODE", "TO DELETE", "REPORTED"]);
     for node in &erasure.nodes {
         let reported = |size| node.report_age_seconds.map_or_else(|| "-".to_owned(), |_| bytes(size));
+        let is_given_up = matches!(node.state.as_str(), "lost" | "removed");
         nodes.add_row([
             node.id.clone(),
             node.address.clone(),
-            if node.silent && node.state != "lost" { "silent".to_owned() } else { node.state.clone() },
+            if node.silent && !is_given_up { "silent".to_owned() } else { node.state.clone() },
             node.shards.to_string(),
             bytes(node.shard_bytes),
             reported(node.uncoded_bytes),

@@ -97,6 +97,13 @@ pub struct Walk {
     pub margin: Option<Margin>,
 }
 
+impl Walk {
+    /// The stripes that lack a shard, including those whose loss was accepted.
+    pub fn lacking_shards(&self) -> u64 {
+        self.damaged + self.accepted_losses
+    }
+}
+
 /// A node's shards and backlog.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -105,7 +112,7 @@ pub struct NodeShards {
     pub address: String,
     /// `active`, `draining`, `lost` or `removed`.
     pub state: String,
-    /// Whether it has stopped answering, and was not given up.
+    /// Whether it has stopped answering, even if it was given up since.
     pub silent: bool,
     pub shards: u64,
     pub shard_bytes: u64,

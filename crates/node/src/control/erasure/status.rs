@@ -32,11 +32,13 @@ impl Holder<'_> {
         matches!(self.node.state.as_str(), "lost" | "removed")
     }
 
+    fn misses_pings(&self) -> bool {
+        self.node.reachable == Some(false) || self.node.silent_seconds.is_some_and(|silent| silent > 0.0)
+    }
+
     /// From its first missed ping, until it is given up.
     fn is_silent(&self) -> bool {
-        !self.is_given_up()
-            && (self.node.reachable == Some(false)
-                || self.node.silent_seconds.is_some_and(|silent| silent > 0.0))
+        self.misses_pings() && !self.is_given_up()
     }
 
     fn is_full(&self) -> bool {
@@ -219,7 +221,7 @@ fn shown_node(holder: &Holder<'_>, now: Timestamp) -> NodeShards {
         id: holder.node.id.clone(),
         address: holder.node.address.clone(),
         state: holder.node.state.clone(),
-        silent: holder.is_silent(),
+        silent: holder.misses_pings(),
         shards: holder.shards.count,
         shard_bytes: holder.shards.bytes,
         uncoded_bytes: holder.report.uncoded_bytes,
@@ -426,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn accepted_losses_are_counted_and_their_nodes_are_neither_silent_nor_awaited() {
+    fn accepted_losses_are_counted_and_their_nodes_are_silent_but_not_awaited() {
         let (view, mut nodes) = cluster(&THREE, settings("2+1"));
         (nodes[2].state, nodes[2].reachable) = ("removed".to_owned(), Some(false));
         let found = |abandoned_shards| {
@@ -441,7 +443,7 @@ mod tests {
             let walk = found.walk.unwrap();
             (walk.accepted_losses, walk.outdated, found.nodes[2].silent)
         };
-        assert_eq!([found(4), found(3)], [(3, false, false), (3, true, false)]);
+        assert_eq!([found(4), found(3)], [(3, false, true), (3, true, true)]);
     }
 
     #[test]
