@@ -66,6 +66,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.command == "DELETE":
             tell("deleted", path, objects.pop(path))
             return 200, {"status": "Success"}
+        if self.command == "PUT":
+            objects[path] = body
+            tell("updated", path, body)
         return 200, objects[path]
 
     do_GET = do_POST = do_DELETE = do_PUT = do_PATCH = handle_request

@@ -61,7 +61,7 @@ impl Api {
         carried_out.unwrap_or_else(|why| panic!("{why}"));
     }
 
-    /// Awaits the first event of a kind for a path: `forbidden`, `missing` or `created`.
+    /// Awaits the first event of a kind for a path: `forbidden`, `missing`, `created` or `updated`.
     #[track_caller]
     pub(super) fn await_event(&self, what: &str, path: &str) {
         let seen =
@@ -72,7 +72,7 @@ impl Api {
         seen.unwrap_or_else(|why| panic!("{why}"));
     }
 
-    /// The objects that were `created` or `deleted`, with their paths.
+    /// The objects that were `created`, `updated` or `deleted`, with their paths.
     pub(super) fn events(&self, what: &str) -> Vec<(String, Value)> {
         let lines = self.output.lines();
         let events = lines.iter().filter_map(|line| serde_json::from_str::<Value>(line).ok());

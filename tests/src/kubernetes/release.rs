@@ -9,7 +9,7 @@ use crate::http::try_exchange;
 use crate::server::{ACCESS_KEY, SECRET_KEY, scratch_dir};
 use crate::serves::Serves;
 use crate::wait::eventually;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -100,6 +100,16 @@ impl Release {
         self.api.allow(&self.manifests.get("Role", text(&pod["serviceAccountName"]))["rules"]);
         self.api.await_event("missing", &set);
         recorder
+    }
+
+    /// Takes the owner from the store's ConfigMap, as `--cascade=orphan` does. Returns what the recorder makes of it.
+    pub fn orphan_record(&mut self) -> Value {
+        let path = format!("{CONFIG_MAPS}/{NAME}-store");
+        self.api.store(&path, &json!({ "metadata": {}, "data": { "exists": "true" } }));
+        let recorder = self.start_recorder();
+        self.api.await_event("updated", &path);
+        docker_ok(&["rm", "--force", &recorder.id]);
+        self.api.events("updated").remove(0).1
     }
 
     /// Upgrades the release to other values, as `helm upgrade` does.

@@ -14,6 +14,9 @@ use std::time::Instant;
 async fn the_default_values_give_a_node_with_keys_of_its_own_that_serves_the_first_steps() {
     let begun = Instant::now();
     let mut release = Release::install(Keys::Missing, &[]).await;
+    let adopted = release.orphan_record();
+    assert_eq!(adopted["metadata"]["ownerReferences"][0]["kind"], "StatefulSet");
+    assert_eq!(adopted["data"]["exists"], "true");
     let secret = release.secret();
     let lengths = ["cluster-secret", "root-access-key", "root-secret-key"].map(|key| secret[key].len());
     assert_eq!(lengths, [64, 20, 40]);

@@ -2,6 +2,7 @@
 //! them: a node that was removed can't come back with its old data, so a pod that is added later needs an empty volume.
 
 use super::api::{Api, refused};
+use super::record::{Orphan, record_if_ready};
 use super::{KubernetesError, Shrink};
 use crate::host::host;
 use esker_cli::admin::{members_at, retire};
@@ -11,7 +12,7 @@ pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
     let Shrink { set, nodes, keep_nodes, record_store, service, port, claim, pod, reach } = given;
     let api = pod.api()?;
     if record_store {
-        super::record::record_if_ready(&api, &set).await?;
+        record_if_ready(&api, &set, Orphan::Leave).await?;
     }
     let pods = pods(&api, &set).await?;
     if pods <= nodes {

@@ -3,6 +3,8 @@ Once a pod is ready, creates the ConfigMap NAME-store, after which empty volumes
 longer than Helm does, and a Job is immutable, which breaks rollbacks and image changes. The job before each upgrade also tries
 once, before any pod is replaced.
 
+A ConfigMap without an owner is given to the StatefulSet. Some clusters let only those who may delete an object change its owner.
+
 With --reuse-values from an older chart, recordStore is missing, which means true. Images before 0.6 lack the command.
 */}}
 {{- $isOldImage := regexMatch "^v?0\\.[0-5]([^0-9]|$)" (.Values.image.tag | default "") }}
@@ -10,7 +12,7 @@ With --reuse-values from an older chart, recordStore is missing, which means tru
 {{- $name := include "esker.name" . }}
 {{- $rules := list (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list $name) "verbs" (list "get")) }}
 {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "verbs" (list "create")) }}
-{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (printf "%s-store" (include "esker.name" $))) "verbs" (list "get")) }}
+{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (printf "%s-store" (include "esker.name" $))) "verbs" (list "get" "update" "delete")) }}
 {{- include "esker.account" (list . "record-store" "" $rules) }}
 ---
 apiVersion: apps/v1
