@@ -12,6 +12,7 @@ use crate::put::{blocking, closed, permits};
 use crate::telemetry;
 use bytes::Bytes;
 use esker_env::DiskError;
+use esker_rpc::transport::Priority;
 use esker_rpc::{BlobDigest, BlobReader, Storage, StorageError};
 use esker_types::{BlobId, ByteRange};
 use futures::{StreamExt as _, stream};
@@ -19,6 +20,7 @@ use std::io::ErrorKind;
 use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 /// A blob that keeps moving while it is read is looked up at most this often for one piece.
 const LOOKUPS_MAX: usize = 8;
@@ -193,6 +195,7 @@ struct Reading {
     next: u64,
     end: u64,
     is_prefetched: bool,
+    priority: Priority,
 }
 
 impl Reading {
@@ -209,6 +212,7 @@ impl Reading {
         let mut budget = None;
         if !std::mem::replace(&mut self.is_prefetched, true) {
             self.core.clients.add(left);
+            self.core.clients.attribute(left, self.priority);
             if left > 1 {
                 let count = u32::try_from(left).unwrap_or(u32::MAX).min(PREFETCHED_MAX);
                 budget = Some(self.reads.prefetched.clone().acquire_many_owned(count).await.map_err(closed)?);
@@ -258,10 +262,19 @@ pub(crate) async fn get(
     if range.first > range.last || range.last >= row.length {
         return Err(StorageError::OutOfRange);
     }
-    let (core, reads) = (core.clone(), reads.clone());
-    let reading =
-        Reading { core, reads, blob, row, next: range.first, end: range.last + 1, is_prefetched: false };
+    let (priority, began) = (Priority::current(), Instant::now());
+    let reading = Reading {
+        core: core.clone(),
+        reads: reads.clone(),
+        blob,
+        row,
+        next: range.first,
+        end: range.last + 1,
+        is_prefetched: false,
+        priority,
+    };
     let (first, rest) = reading.piece().await?;
+    core.clients.hold_back(began, priority).await;
     let rest = stream::unfold(rest, |rest| async move {
         match rest?.piece().await {
             Ok((bytes, rest)) => Some((Ok(bytes), rest)),

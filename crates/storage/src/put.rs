@@ -7,6 +7,7 @@ use crate::format::{FRAGMENT_BYTES, FragmentKind};
 use crate::get;
 use crate::options::StorageOptions;
 use crate::pieces::Pieces;
+use esker_rpc::transport::Priority;
 use esker_rpc::{BlobBody, PutKind, StorageError};
 use esker_types::BlobId;
 use futures::StreamExt as _;
@@ -100,7 +101,11 @@ impl Putter<'_> {
             () = tokio::time::sleep(self.core.options.put_time_max) => Err(StorageError::Aborted),
         }?;
         let length = small.as_ref().map_or(write.length, |small| small.bytes.len() as u64);
-        self.commit(write, small).await.map(|()| length)
+        let (priority, began) = (Priority::current(), Instant::now());
+        self.core.clients.attribute(write.fragments().len().max(1), priority);
+        self.commit(write, small).await?;
+        self.core.clients.hold_back(began, priority).await;
+        Ok(length)
     }
 
     async fn commit(self, write: Box<Write>, small: Option<SmallBlob>) -> Result<(), StorageError> {

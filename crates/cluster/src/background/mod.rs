@@ -46,6 +46,7 @@ use crate::telemetry::{self, Snapshot};
 use crate::topology_watch::ViewHandle;
 use counters::Counters;
 use esker_env::{Load, RateLimit};
+use esker_rpc::transport::Priority;
 use esker_rpc::{Proposer, StripeWorker};
 use esker_types::{NodeId, PlacementGroup};
 use passes::Bookmark;
@@ -191,7 +192,7 @@ impl Background {
     fn spawn(&self, stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
         let stop = stop.clone();
         self.tasks.spawn(async move {
-            let _ = stop.run_until_cancelled(task).await;
+            let _ = stop.run_until_cancelled(Priority::Background.scope(task)).await;
         });
     }
 

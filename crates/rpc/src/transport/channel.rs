@@ -1,9 +1,10 @@
-//! A client's way to one node: a connection that others may share, and what each call gets: the credential, and its place
-//! in the trace of the request that it is made for.
+//! A client's way to one node: a connection that others may share, and what each call gets: the credential, its priority, and
+//! its place in the trace of the request that it is made for.
 
 use crate::trace::{self, TRACEPARENT};
 use crate::transport::Identity;
 use crate::transport::credential::Credential;
+use crate::transport::priority::Priority;
 use crate::transport::traced::calling;
 use esker_types::NodeId;
 use http::{Request, Response};
@@ -51,6 +52,7 @@ impl Service<Request<Body>> for AuthChannel {
         };
         let path = request.uri().path().to_owned();
         credential.write(&own.secret, &path, request.headers_mut());
+        Priority::current().write(request.headers_mut());
         let span = calling(&path, self.to);
         if let Some(place) = span.in_scope(trace::current) {
             request.headers_mut().insert(TRACEPARENT, place.to_header());

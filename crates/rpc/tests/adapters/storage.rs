@@ -4,9 +4,10 @@ use esker_rpc::grpc::{RemoteStorage, with_storage};
 use esker_rpc::testing::{
     self, Call, Fault, FaultyStorage, MemoryStorage, TestNode, identity, network, storage_contract,
 };
-use esker_rpc::transport::Routes;
-use esker_rpc::{Storage, StorageError};
-use esker_types::NodeId;
+use esker_rpc::transport::{Priority, Routes};
+use esker_rpc::{Headroom, Storage, StorageError};
+use esker_types::{ByteRange, NodeId};
+use futures::{StreamExt as _, stream};
 use std::sync::Arc;
 
 pub(crate) const SERVER: NodeId = NodeId(2);
@@ -40,6 +41,33 @@ async fn the_store_in_memory_keeps_the_contract() {
 #[tokio::test]
 async fn a_store_behind_the_network_keeps_the_contract() {
     storage_contract::run(async || Remote::start(Arc::new(MemoryStorage::default())).await).await;
+}
+
+/// Fails each call with the name of its priority.
+struct NamesPriority;
+
+impl testing::Delegate for NamesPriority {
+    fn inner(&self) -> Result<&dyn Storage, StorageError> {
+        Err(StorageError::Failed(format!("{:?}", Priority::current())))
+    }
+}
+
+#[tokio::test]
+async fn reads_and_puts_keep_their_priority_across_the_network() {
+    let (remote, blob) = (Remote::start(Arc::new(NamesPriority)).await, storage_contract::blob(1));
+    for priority in [Priority::Background, Priority::Client] {
+        let calls = async {
+            [
+                remote.put(blob, storage_contract::FENCE, stream::empty().boxed()).await.err(),
+                remote.put_shard(blob, Headroom::Background, stream::empty().boxed()).await.err(),
+                remote.get(blob, ByteRange { first: 0, last: 0 }).await.err(),
+                remote.digest(blob).await.err(),
+            ]
+        };
+        for error in priority.scope(calls).await {
+            assert_eq!(error, Some(StorageError::Failed(format!("{priority:?}"))));
+        }
+    }
 }
 
 /// A node whose calls meet these faults.

@@ -4,7 +4,7 @@ use super::local_node::{LocalNode, LocalNodes, STOPPED};
 use async_trait::async_trait;
 use esker_cluster::Dial;
 use esker_node::node_network::Others;
-use esker_rpc::transport::Switchboard;
+use esker_rpc::transport::{Priority, Switchboard};
 use esker_rpc::{
     BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, Storage, StorageError, StorageUsage,
     StripeOutcome, StripeTask,
@@ -57,7 +57,7 @@ impl Sibling {
         F: Future<Output = Result<T, StorageError>> + Send + 'static,
     {
         let node = self.nodes.get(self.node).filter(|_| !self.caller.is_cancelled()).ok_or_else(stopped)?;
-        node.run(call).await.ok_or_else(stopped)?
+        node.run(|node| Priority::current().scope(call(node))).await.ok_or_else(stopped)?
     }
 }
 

@@ -5,6 +5,7 @@ use esker_env::{
     Disk as _, DiskOperation, Fault, FaultDuration, ManualClock, OneThread, RateLimit, SimDisk, read_file,
 };
 use esker_rpc::Storage;
+use esker_rpc::transport::Priority::{self, Background, Client};
 use esker_storage::contract::{FENCE, blob, body, content, read_all};
 use esker_storage::format::{FRAGMENT_BYTES, Record};
 use esker_storage::{SegmentStore, StorageOptions, decode_records};
@@ -64,6 +65,32 @@ async fn scrubbing_rests_while_clients_use_the_disk() {
         let began = Instant::now();
         store.scrub_step(1, &RateLimit::unlimited()).await.unwrap();
         assert_eq!(began.elapsed().as_millis(), millis, "after {reads} reads");
+    }
+}
+
+/// The milliseconds of a read and of a put, after `others` have kept a disk with this latency busy.
+async fn times(latency_millis: u64, others: Priority, own: Priority) -> [u128; 2] {
+    let _one_thread = OneThread::begin(move || Duration::from_millis(latency_millis));
+    let (store, _) = World::simulated().0.open();
+    put(&store, 0, 100).await;
+    others.scope(join_all((0..400).map(|_| read_all(&store, blob(0), 100)))).await;
+    // sleep: paused time ends the window in which load is measured.
+    sleep(Duration::from_secs(1)).await;
+    let began = Instant::now();
+    own.scope(read_all(&store, blob(0), 100)).await.unwrap();
+    let read = began.elapsed();
+    own.scope(put(&store, 1, 100)).await;
+    [read, began.elapsed() - read].map(|time| time.as_millis())
+}
+
+#[tokio::test(start_paused = true)]
+async fn background_work_yields_only_to_the_clients_of_a_slow_disk_and_keeps_a_share() {
+    let unhindered = times(50, Background, Client).await;
+    assert_eq!(times(50, Client, Client).await, unhindered);
+    assert_eq!(times(50, Background, Background).await, unhindered);
+    assert_eq!(times(5, Client, Background).await, times(5, Client, Client).await);
+    for (yielding, alone) in times(50, Client, Background).await.into_iter().zip(unhindered) {
+        assert!((2 * alone..6 * alone).contains(&yielding), "{yielding} ms instead of {alone}");
     }
 }
 

@@ -6,6 +6,7 @@ use crate::stripe::WalkReport;
 use async_trait::async_trait;
 use esker_index::query::GetErasureStatus;
 use esker_index::records::ReportSource;
+use esker_rpc::transport::Priority;
 use esker_rpc::{StorageError, StripeOutcome, StripePurpose, StripeTask, StripeWorker};
 use esker_types::{GroupId, Timestamp};
 use std::sync::Arc;
@@ -20,7 +21,7 @@ pub(in crate::background) struct WorkerService {
 #[async_trait]
 impl StripeWorker for WorkerService {
     async fn change(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
-        let outcomes = self.stop.run_until_cancelled(self.run(tasks)).await;
+        let outcomes = self.stop.run_until_cancelled(Priority::Background.scope(self.run(tasks))).await;
         outcomes.ok_or_else(|| StorageError::Unavailable("the node is stopping".to_owned()))
     }
 }

@@ -10,7 +10,7 @@ use crate::listing::PageDigest;
 use crate::shards::PutKind;
 use crate::storage::{STAT_MAX, Storage, StorageError};
 use crate::stripe_worker::StripeTask;
-use crate::transport::Routes;
+use crate::transport::{Priority, Routes};
 use esker_types::ByteRange;
 use std::sync::Arc;
 use tonic::{Request, Response, Status, Streaming};
@@ -37,12 +37,13 @@ fn done(result: Result<(), StorageError>) -> Reply<proto::DoneReply> {
 #[tonic::async_trait]
 impl StorageCalls for Service {
     async fn put(&self, request: Request<Streaming<proto::PutMessage>>) -> Reply<proto::PutReply> {
+        let priority = Priority::of(&request);
         let mut messages = request.into_inner();
         let (blob, kind) = put::header(&mut messages).await.ok_or_else(|| malformed("header"))?;
         let body = put::body(messages);
         let stored = match kind {
-            PutKind::Replica(fence) => self.storage.put(blob, fence, body).await,
-            PutKind::Shard(headroom) => self.storage.put_shard(blob, headroom, body).await,
+            PutKind::Replica(fence) => priority.scope(self.storage.put(blob, fence, body)).await,
+            PutKind::Shard(headroom) => priority.scope(self.storage.put_shard(blob, headroom, body)).await,
         };
         let result = match stored {
             Ok(length) => put_reply::Result::Length(length),
@@ -54,9 +55,10 @@ impl StorageCalls for Service {
     type GetStream = get::Sending;
 
     async fn get(&self, request: Request<proto::GetRequest>) -> Reply<get::Sending> {
+        let priority = Priority::of(&request);
         let proto::GetRequest { blob, first, last } = request.into_inner();
         let blob = blob.as_ref().and_then(convert::read_blob).ok_or_else(|| malformed("blob"))?;
-        let reader = self.storage.get(blob, ByteRange { first, last }).await;
+        let reader = priority.scope(self.storage.get(blob, ByteRange { first, last })).await;
         Ok(Response::new(get::send(reader)))
     }
 
@@ -109,9 +111,10 @@ impl StorageCalls for Service {
     }
 
     async fn digest(&self, request: Request<proto::DigestRequest>) -> Reply<proto::DigestReply> {
+        let priority = Priority::of(&request);
         let blob = request.into_inner().blob;
         let blob = blob.as_ref().and_then(convert::read_blob).ok_or_else(|| malformed("blob"))?;
-        let result = match self.storage.digest(blob).await {
+        let result = match priority.scope(self.storage.digest(blob)).await {
             Ok(digest) => digest_reply::Result::Digest(convert::digest(digest)),
             Err(error) => digest_reply::Result::Failure(error.into()),
         };
