@@ -17,6 +17,10 @@ pub(crate) enum Broken {
     IdsUnchecked,
     /// Replaced shards are not listed as garbage.
     ReplacedNotListed,
+    /// The walk deletes replaced shards without knowing that their change was applied.
+    FreedUnconfirmed,
+    /// It also deletes the shards that the change has kept.
+    FreedWholeRow,
     /// A refusal lists all new shards, even those that have rows.
     RefusalListsAll,
     /// Replicas are deleted as soon as there is a stripe row.

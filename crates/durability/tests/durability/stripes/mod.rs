@@ -32,6 +32,7 @@ fn only(start: Start) -> World {
         drains: 0,
         deletes: false,
         sweeps: false,
+        frees: false,
         aborts: false,
         falls_back: false,
         broken: None,
@@ -154,6 +155,17 @@ fn a_reply_is_lost_and_the_refused_retry_discards_the_committed_shards() {
 #[test]
 fn replaced_shards_are_forgotten() {
     breaks(repairing(), Broken::ReplacedNotListed, ALL_IS_COLLECTED);
+}
+
+// erasure 13
+#[test]
+fn replaced_shards_may_be_deleted_as_soon_as_their_change_is_applied() {
+    let world = World { frees: true, failures: 1, ..repairing() };
+    holds(world, &[FREED_EARLY, REPAIRED]);
+    holds(World { start: Start::Replicas, ..world }, &[CODED, REPAIRED]);
+    holds(World { start: Start::Upload(2), workers: 1, ..world }, &[STAGED_CHANGED, STAGED_COMMITTED]);
+    breaks(world, Broken::FreedUnconfirmed, NO_BLOB_IS_LOST);
+    breaks(world, Broken::FreedWholeRow, NO_STEP_WEAKENS);
 }
 
 // erasure 13, 16

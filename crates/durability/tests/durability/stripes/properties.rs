@@ -21,6 +21,8 @@ pub(crate) const ALL_IS_COLLECTED: &str = "if all writers stop, everything that 
 pub(crate) const CODED: &str = "a worker has coded a blob, and its replicas are gone";
 pub(crate) const DELETED_LATE: &str = "replicas are about to be deleted, over 60 s after a shard was lost";
 pub(crate) const REPAIRED: &str = "a worker has repaired a stripe";
+pub(crate) const FREED_EARLY: &str =
+    "a command is under way whose stripe names a shard that was deleted early";
 pub(crate) const OVERTAKEN: &str = "a worker's command is about to meet a newer row";
 pub(crate) const SHARD_CONDEMNED: &str = "a command is about to meet a condemned shard";
 pub(crate) const COPY_AFTER_RECLAIM: &str = "a copy of an applied command may name a reclaimed shard";
@@ -92,6 +94,10 @@ fn reached_by_workers() -> Vec<Property<World>> {
         }),
         Property::sometimes(REPAIRED, |_, state: &State| {
             state.failures > 0 && !state.is_damaged && changed(state, |set| !state.stored.contains(set.seen))
+        }),
+        Property::sometimes(FREED_EARLY, |_, state: &State| {
+            let freed = state.timers.waiting().without(state.stored);
+            state.failures == 0 && in_flight(state, |command| command.stripe.meets(freed))
         }),
         Property::sometimes(OVERTAKEN, |_, state: &State| {
             state.is_in_use() && in_flight(state, |command| state.group.stripes[command.blob] != command.seen)

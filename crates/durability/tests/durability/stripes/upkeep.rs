@@ -2,7 +2,7 @@
 
 use super::broken::Broken;
 use super::ids::Ids;
-use super::state::{DRAINED, NODES_MAX, Replicas, State};
+use super::state::{DRAINED, NODES_MAX, Phase, Replicas, State};
 use super::timers::{Timer, Timers};
 use super::world::World;
 
@@ -18,6 +18,8 @@ pub(crate) enum Step {
     Reclaim(Ids),
     /// A node has an id condemned, and deletes it if that succeeds.
     Sweep(Ids),
+    /// The walk deletes a replaced shard, any time after its change. The garbage entry stays.
+    Free(Ids),
     ReleaseReplicas {
         blob: usize,
     },
@@ -50,9 +52,25 @@ pub(crate) fn steps(world: &World, state: &State, offer: &mut dyn FnMut(Step)) {
     if world.sweeps {
         orphans(world, state).iter().for_each(|id| offer(Step::Sweep(id)));
     }
+    if world.frees {
+        replaced(world, state).and(state.stored).iter().for_each(|id| offer(Step::Free(id)));
+    }
     (0..world.blobs()).for_each(|blob| replica_steps(world, state, blob, offer));
     failure_steps(world, state, offer);
     drain_steps(world, state, offer);
+}
+
+// erasure 13
+fn replaced(world: &World, state: &State) -> Ids {
+    let is_done =
+        |phase| phase == Phase::Applied || phase == Phase::Sent && world.lacks(Broken::FreedUnconfirmed);
+    state.requests.iter().flatten().filter(|request| is_done(request.phase)).fold(
+        Ids::NONE,
+        |all, request| {
+            let kept = if world.lacks(Broken::FreedWholeRow) { Ids::NONE } else { request.command.stripe };
+            all.or(request.command.seen.without(kept))
+        },
+    )
 }
 
 /// The ids that a sweep asks to have condemned.
@@ -167,6 +185,7 @@ pub(crate) fn take(world: &World, state: &mut State, step: Step) {
             let condemned = state.group.condemn(world, id);
             state.delete(condemned);
         }
+        Step::Free(id) => state.delete(id),
         Step::ReleaseReplicas { blob } => state.replicas[blob] = Replicas::Released { is_outdated: false },
         Step::DeleteReplicas { blob } => state.replicas[blob] = Replicas::Absent,
         Step::ReturnToReplicas { blob } => {

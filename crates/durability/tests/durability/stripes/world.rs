@@ -36,6 +36,8 @@ pub(crate) struct World {
     pub(crate) deletes: bool,
     /// Whether nodes look for orphans.
     pub(crate) sweeps: bool,
+    /// Whether nodes may be so full that the walk deletes replaced shards before they are due.
+    pub(crate) frees: bool,
     /// Whether the upload may be refused or abandoned.
     pub(crate) aborts: bool,
     /// Whether the upload's last blob may fall back to replicas.
