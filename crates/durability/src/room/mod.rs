@@ -5,6 +5,7 @@
 //! between the two keeps data from moving back and forth.
 
 mod cut;
+mod form;
 mod store;
 
 pub use store::{Addition, Store, StoreNode};

@@ -5,16 +5,14 @@
 //! groups and shards. Replicas and shards for which there are too few nodes need no room.
 
 use super::Mark;
-use super::cut::{self, Form, Zones};
+use super::cut::{self, Failure};
+use super::form::{Form, Zones};
 use crate::Domain;
-use crate::stripe::{Code, Limits};
-use std::cmp::Reverse;
+use crate::stripe::Code;
 use std::collections::BTreeMap;
 
-/// The work doubles with each code. Further ones, which short blobs bring, count as the next wider one.
-const CODES_MAX: usize = 3;
-/// Of more hosts, only those that are missed most are tried in combinations of failures.
-const HOSTS_MAX: usize = 8;
+/// How many combinations of failures are tried one by one. What that leaves open is not promised.
+const TRIALS_MAX: usize = 1000;
 
 /// An active storage node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,16 +45,10 @@ pub struct Addition {
     pub size_bytes: u64,
 }
 
-/// Takes the nodes that fail from a host's, which are sorted by size.
-type Failure = fn(&mut Vec<u64>);
-
 impl Store {
     /// The bytes of all replicas and shards.
     pub fn stored_bytes(&self) -> u64 {
-        let zones = self.zones();
-        let stored =
-            |form: &Form| form.column_bytes * form.width.min(cut::places(&zones, form.limits)) as u64;
-        self.forms(&zones).iter().map(stored).sum()
+        self.forms(&self.zones()).iter().map(Form::stored_bytes).sum()
     }
 
     /// How many of those have no room. Zero if the data fits.
@@ -82,6 +74,29 @@ impl Store {
         Store { replicated_bytes: grow(self.replicated_bytes), coded, ..self.clone() }
     }
 
+    /// How many more bytes of blobs it takes, in the present mix of forms, until nodes are at [`Mark::Clients`]. From there on
+    /// no data moves to make room, and the first uploads may be refused.
+    pub fn room_bytes(&self) -> u64 {
+        let present = self.replicated_bytes + self.coded.iter().map(|(_, bytes)| bytes).sum::<u64>();
+        let (zones, mut scaled) = (self.zones(), self.clone());
+        let (mut fitting, mut too_much) =
+            (0, zones.iter().flatten().flatten().copied().fold(1, u64::saturating_add));
+        while too_much - fitting > 1 {
+            let total = u64::midpoint(fitting, too_much);
+            scaled.replicated_bytes = total;
+            for ((_, new), (_, old)) in scaled.coded.iter_mut().zip(&self.coded) {
+                *new = part(total, *old, present.max(1));
+                scaled.replicated_bytes -= *new;
+            }
+            if scaled.shortfall_on(&zones) == 0 {
+                fitting = total;
+            } else {
+                too_much = total;
+            }
+        }
+        part(fitting, 100 - Mark::Clients.percent(), 100 - Mark::Spare.percent()).saturating_sub(present)
+    }
+
     /// The disks that make the data fit, if each goes to the smallest host of the smallest zone. None if it fits already, or
     /// if no node has a size to go by.
     pub fn disks_needed(&self) -> Option<Addition> {
@@ -102,38 +117,26 @@ impl Store {
     fn rebuilds(&self, up_to: usize, failure: Failure) -> usize {
         let zones = self.zones();
         let working = zones.iter().flatten().flatten().count();
-        if self.forms(&zones).iter().all(|form| form.column_bytes == 0 || form.width >= working) {
+        let has_no_spare = |width: usize, bytes: u64| bytes == 0 || width >= working;
+        if has_no_spare(self.replicas, self.replicated_bytes)
+            && self.coded.iter().all(|(code, bytes)| has_no_spare(code.width(), *bytes))
+        {
             return up_to;
         }
-        let mut hosts: Vec<(usize, usize)> =
+        let hosts: Vec<(usize, usize)> =
             (0..zones.len()).flat_map(|zone| (0..zones[zone].len()).map(move |host| (zone, host))).collect();
-        hosts.sort_by_cached_key(|&(zone, host)| {
-            let mut left = zones.clone();
-            failure(&mut left[zone][host]);
-            Reverse((
-                self.shortfall_on(&left),
-                zones[zone][host].iter().skip(left[zone][host].len()).sum::<u64>(),
-            ))
-        });
-        hosts.truncate(HOSTS_MAX);
-        (1..=up_to).take_while(|count| self.survives(&zones, &hosts, *count, failure)).count()
-    }
-
-    /// Whether the data fits after any `count` failures on these hosts.
-    fn survives(&self, zones: &Zones, hosts: &[(usize, usize)], count: usize, failure: Failure) -> bool {
-        if count == 0 {
-            return self.shortfall_on(zones) == 0;
-        }
-        hosts.iter().enumerate().all(|(at, &(zone, host))| {
-            let mut left = zones.clone();
-            failure(&mut left[zone][host]);
-            left == *zones || self.survives(&left, &hosts[at..], count - 1, failure)
-        })
+        let (forms, mut trials) = (self.forms(&zones), 0..TRIALS_MAX);
+        let mut fits = |left: &Zones| trials.next().is_some() && self.shortfall_on(left) == 0;
+        // The cut covers all combinations at once, except those after which data is spread less widely.
+        let survives = |count: &usize| {
+            cut::shortfall_bytes(&zones, &forms, *count, failure) == 0
+                || always(&zones, &hosts, *count, failure, &mut fits)
+        };
+        (1..=up_to).take_while(survives).count()
     }
 
     fn shortfall_on(&self, zones: &Zones) -> u64 {
-        let worst = cut::deficits(zones, &self.forms(zones)).into_iter().fold(0, i128::max);
-        u64::try_from(worst).unwrap_or(u64::MAX)
+        cut::shortfall_bytes(zones, &self.forms(zones), 0, |_| ())
     }
 
     /// A host whose nodes have all failed is there, but empty.
@@ -148,29 +151,35 @@ impl Store {
     }
 
     fn forms(&self, zones: &Zones) -> Vec<Form> {
-        let hosts = zones.iter().flatten().count();
-        let form = |&(code, bytes): &(Code, u64)| Form {
-            width: code.width(),
-            column_bytes: bytes.div_ceil(code.data() as u64),
-            limits: Limits::of(code, zones.len(), hosts),
-        };
-        let mut forms: Vec<Form> = self.coded.iter().map(form).collect();
-        forms.sort_by_key(|form| form.width);
-        while forms.len() > CODES_MAX {
-            let at = (0..forms.len() - 1).min_by_key(|at| forms[*at].column_bytes).unwrap_or(0);
-            let (least, wider) = (forms.remove(at), &mut forms[at]);
-            wider.column_bytes += (least.column_bytes * least.width as u64).div_ceil(wider.width as u64);
-        }
-        // Replicas are spread as far as the working nodes allow: first over zones, then over hosts.
-        let width = self.replicas.min(zones.iter().flatten().flatten().count());
-        let mut limits = (1..=width).flat_map(|zone| (1..=zone).map(move |host| Limits { zone, host }));
-        let limits = limits.find(|limits| cut::places(zones, *limits) >= width);
-        forms.extend(limits.map(|limits| Form { width, column_bytes: self.replicated_bytes, limits }));
+        let mut forms = Form::of_codes(zones, &self.coded);
+        forms.extend(Form::of_replicas(zones, self.replicas, self.replicated_bytes));
         forms
     }
+}
+
+/// Whether the data `fits` after any `count` failures on these hosts.
+fn always(
+    zones: &Zones,
+    hosts: &[(usize, usize)],
+    count: usize,
+    failure: Failure,
+    fits: &mut dyn FnMut(&Zones) -> bool,
+) -> bool {
+    if count == 0 {
+        return fits(zones);
+    }
+    hosts.iter().enumerate().all(|(at, &(zone, host))| {
+        let mut left = zones.clone();
+        failure(&mut left[zone][host]);
+        left == *zones || always(&left, &hosts[at..], count - 1, failure, fits)
+    })
 }
 
 /// What a node of this size may hold.
 fn offer(size_bytes: u64) -> u64 {
     size_bytes - size_bytes / 100 * Mark::Spare.percent()
+}
+
+fn part(bytes: u64, numerator: u64, denominator: u64) -> u64 {
+    u64::try_from(u128::from(bytes) * u128::from(numerator) / u128::from(denominator)).unwrap_or(u64::MAX)
 }

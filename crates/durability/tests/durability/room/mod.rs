@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test's helpers are tests")]
 
 mod groups;
+mod promises;
 
 use esker_durability::Domain;
 use esker_durability::room::{Addition, Room, Store, StoreNode};
@@ -26,6 +27,16 @@ fn four_disks_hold_more_than_three_can_rebuild() {
     assert_eq!(four(1200).grown(10).shortfall_bytes(), 360);
     assert_eq!(four(1501).disks_needed(), Some(Addition { count: 2, size_bytes: 1000 }));
     assert_eq!(store(&[(0, 1000); 3], 990).node_rebuilds(1), 1, "there is nowhere to rebuild");
+}
+
+#[test]
+fn a_store_fills_sooner_the_less_of_it_is_coded_and_not_with_its_smallest_disk() {
+    let room = |(replicated, coded)| {
+        let coded = vec![(Code::new(2, 2).unwrap(), coded)];
+        Store { coded, ..store(&[(0, 1400), (0, 1400), (0, 1400), (0, 1400), (0, 400)], replicated) }
+            .room_bytes()
+    };
+    assert_eq!([(0, 0), (100, 0), (50, 50), (0, 100), (2000, 0)].map(room), [1900, 1800, 2180, 2750, 0]);
 }
 
 #[test]
