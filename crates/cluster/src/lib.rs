@@ -11,6 +11,7 @@ mod damage;
 mod deadline;
 mod delete;
 mod health;
+mod heirs;
 mod interrupted;
 mod latency;
 mod loss_check;

@@ -92,16 +92,7 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
     let mut in_flight = BTreeMap::new();
     for (state, set) in view.placements().iter().zip(&current).filter(|(state, _)| state.moves()) {
         let change = changes.iter().find(|change| change.group == state.group);
-        let mut target = change.map_or(set, |change| &change.target);
-        // Waiting for room is better than acknowledging writes with fewer copies.
-        let remaining: Vec<NodeId> =
-            state.target.iter().copied().filter(|node| keeps_data(view, *node)).collect();
-        if only_loses(view, state, target)
-            && majority(target.len()) < majority(state.replicas.len())
-            && remaining.len() > target.len()
-        {
-            target = &remaining;
-        }
+        let target = &keeping_quorum(view, state, change.map_or(set, |change| &change.target), liveness);
         if can_finish(view, state, liveness) {
             in_flight.insert(state.group, state.target.clone());
         } else if !target.is_empty() && *target != state.target {
@@ -119,6 +110,40 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
         planned.push(PlannedMove { group: change.group, epoch: state.epoch, target: change.target });
     }
     planned
+}
+
+/// A new target for a move, with nodes that have no room if it would otherwise lower the write quorum. Waiting for room is better
+/// than acknowledging writes with fewer copies.
+fn keeping_quorum(
+    view: &ClusterView,
+    state: &PlacementState,
+    target: &[NodeId],
+    liveness: &LivenessOf<'_>,
+) -> Vec<NodeId> {
+    let quorum = majority(state.replicas.len().min(view.settings().replicas.get().into()));
+    if majority(target.len()) >= quorum {
+        return target.to_vec();
+    }
+    let staying = plan_nodes(view, liveness, &|_| false)
+        .into_iter()
+        .filter(|node| node.eligibility == Eligibility::Stays);
+    let mut others: Vec<NodeId> = staying.map(|node| node.id).collect();
+    others.sort_by_key(|node| liveness(*node).is_some_and(|it| it.is_down()));
+    let remaining: Vec<NodeId> =
+        state.target.iter().copied().filter(|node| keeps_data(view, *node)).collect();
+    let mut padded = if only_loses(view, state, target) && remaining.len() > target.len() {
+        remaining.clone()
+    } else {
+        target.to_vec()
+    };
+    for node in remaining.into_iter().chain(others) {
+        if majority(padded.len()) < quorum && !padded.contains(&node) {
+            padded.push(node);
+        }
+    }
+    // Another order would only begin the same move again.
+    padded.sort_by_key(|node| state.target.iter().position(|old| old == node).unwrap_or(usize::MAX));
+    padded
 }
 
 /// Whether a target leaves a group that has lost a node too small, and gives it no new one.
@@ -180,10 +205,12 @@ fn can_finish(view: &ClusterView, state: &PlacementState, liveness: &LivenessOf<
         && !state.copiers().any(|node| is_out_of_room(state, node, liveness))
 }
 
-/// Whether a node that has yet to copy a group has only its clients' last room left.
+/// Whether a node that has yet to copy a group has only its clients' last room left, or none in its blob index.
 fn is_out_of_room(state: &PlacementState, node: NodeId, liveness: &LivenessOf<'_>) -> bool {
-    let room = liveness(node).and_then(|it| it.room());
-    !state.copied.contains(&node) && room.is_some_and(|room| room.is_well_below(Mark::Clients))
+    let is_out = |it: NodeLiveness| {
+        it.is_index_full() || it.room().is_some_and(|room| room.is_well_below(Mark::Clients))
+    };
+    !state.copied.contains(&node) && liveness(node).is_some_and(is_out)
 }
 
 /// The nodes that a group has, or will have after its move. Nodes of the target that are gone, or can't take its blobs, are

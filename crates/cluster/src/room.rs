@@ -5,14 +5,17 @@ use crate::view::ClusterView;
 use esker_durability::room::{Room, Store, StoreNode};
 use esker_durability::{Domain, GroupRoom};
 use esker_index::query::ErasureStatus;
+use esker_index::records::Tally;
 use esker_rpc::StorageUsage;
-use esker_types::{NodeId, NodeRole, NodeState};
+use esker_types::{CHUNK_BYTES, NodeId, NodeRole, NodeState};
 use std::collections::BTreeMap;
 
 /// None if the node does not tell its size.
 pub(crate) fn of(usage: &StorageUsage) -> Option<Room> {
     // An earlier release does not tell its reserve, only when it has reached it.
-    let free_bytes = if usage.is_full() { 0 } else { usage.free_bytes.saturating_sub(usage.reserved_bytes) };
+    let is_full = usage.is_full() && !usage.is_index_full;
+    let shared_bytes = if is_full { 0 } else { usage.free_bytes.saturating_sub(usage.reserved_bytes) };
+    let free_bytes = shared_bytes / usage.tenants.other_sharers.saturating_add(1);
     (usage.capacity_bytes > 0)
         .then_some(Room { free_bytes, size_bytes: free_bytes.saturating_add(usage.live_bytes) })
 }
@@ -42,15 +45,18 @@ pub fn store(view: &ClusterView, liveness: &LivenessOf<'_>, erasure: &ErasureSta
     })
 }
 
-/// The room of the nodes that tell it. Pings don't distinguish shards from replicas, so the groups of a coded store seem larger
-/// than they are. That only makes them move in more rounds.
+/// The room of the nodes that tell it.
 pub(crate) fn for_groups(view: &ClusterView, liveness: &LivenessOf<'_>) -> BTreeMap<NodeId, GroupRoom> {
     let holdings = holdings(view, liveness);
-    let sum = |figure: fn(&StorageUsage) -> u64| holdings.iter().map(|it| figure(&it.usage)).sum::<u64>();
-    let blob_bytes = sum(|usage| usage.live_bytes) / sum(|usage| usage.blobs).max(1);
-    let group_bytes = per_group(&holdings, |it| it.usage.live_bytes);
-    let room = |Holding { node, usage, held, arriving }| {
-        Some((node, GroupRoom { room: of(&usage)?, held, arriving, group_bytes, blob_bytes }))
+    let replica_bytes = |it: &Holding| it.usage.live_bytes.saturating_sub(it.shards.bytes);
+    let replicas: u64 = holdings.iter().map(|it| it.usage.blobs.saturating_sub(it.shards.count)).sum();
+    // Pings and counters are of different moments, so bytes may be left without any blob.
+    let blob_bytes = (holdings.iter().map(replica_bytes).sum::<u64>() / replicas.max(1)).min(CHUNK_BYTES);
+    let group_bytes = per_group(&holdings, replica_bytes);
+    let room = |Holding { node, usage, room, held, arriving, .. }| {
+        let unswept = usize::try_from(usage.tenants.groups).unwrap_or(0).saturating_sub(held + arriving);
+        let is_closed = usage.is_index_full;
+        Some((node, GroupRoom { room: room?, held, arriving, unswept, is_closed, group_bytes, blob_bytes }))
     };
     holdings.into_iter().filter_map(room).collect()
 }
@@ -59,14 +65,26 @@ pub(crate) fn for_groups(view: &ClusterView, liveness: &LivenessOf<'_>) -> BTree
 struct Holding {
     node: NodeId,
     usage: StorageUsage,
+    room: Option<Room>,
+    shards: Tally,
     held: usize,
     arriving: usize,
 }
 
 fn holdings(view: &ClusterView, liveness: &LivenessOf<'_>) -> Vec<Holding> {
     let holding = |node| {
-        let usage = liveness(node).filter(|it| !it.is_down())?.usage?;
-        Some((node, Holding { node, usage, held: 0, arriving: 0 }))
+        let heard = liveness(node).filter(|it| !it.is_down())?;
+        Some((
+            node,
+            Holding {
+                node,
+                room: heard.room(),
+                shards: heard.shards,
+                usage: heard.usage?,
+                held: 0,
+                arriving: 0,
+            },
+        ))
     };
     let mut all: BTreeMap<NodeId, Holding> = view.storage_nodes().into_iter().filter_map(holding).collect();
     for state in view.placements() {

@@ -54,7 +54,7 @@ impl BackgroundWork {
     ) -> BackgroundWork {
         let BackgroundParts { node, peers, access, nodes, storage, blobs, sink, damage } = parts;
         let (stop, maintenance) = (CancellationToken::new(), TaskTracker::new());
-        if let Some(storage) = storage {
+        if let Some(storage) = storage.clone() {
             let token = stop.clone();
             maintenance.spawn(async move {
                 let report = |blobs: &[BlobId]| {
@@ -80,6 +80,9 @@ impl BackgroundWork {
         let mut chosen = background_settings(settings);
         world.hooks.tune_background(&mut chosen);
         let background = Background::start(components, chosen, &stop);
+        if let Some(storage) = storage {
+            storage.report_tenants(background.liveness().tenants.subscribe());
+        }
         let components = JobComponents {
             proposer: world.hooks.job_proposer(proposer),
             load: access.load(world),

@@ -158,9 +158,12 @@ fn cluster_reasons(
     if unwritable > 0 {
         // What an operator can do something about comes first.
         reasons.extend(signs.iter().filter(|(_, liveness)| liveness.is_full() && !liveness.disk_failed).map(
-            |(node, _)| {
+            |(node, liveness)| {
                 let address = view.node(*node).map(|record| record.info.address.as_str()).unwrap_or_default();
-                format!("no disk of {} has room for data", name_of(*node, address))
+                match liveness.is_index_full() {
+                    true => format!("the disk with the blob index of {} is full", name_of(*node, address)),
+                    false => format!("no disk of {} has room for data", name_of(*node, address)),
+                }
             },
         ));
         let all = view.placements().len();

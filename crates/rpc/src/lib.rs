@@ -36,6 +36,6 @@ pub use proposer::Proposer;
 pub use shards::{BlobDigest, Headroom, PutKind, SHARD_BYTES_MAX};
 pub use storage::{
     BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskCondition, DiskState, DiskUsage, STAT_MAX,
-    Scrubbed, Storage, StorageError, StorageUsage, Wholeness,
+    Scrubbed, Storage, StorageError, StorageUsage, Tenants, Wholeness,
 };
 pub use stripe_worker::{StripeOutcome, StripePurpose, StripeTask, StripeWorker, WorkerSlot};

@@ -133,6 +133,21 @@ pub struct StorageUsage {
     pub wholeness: Wholeness,
     /// Its disks, the system disk first; empty if it does not tell.
     pub disks: Vec<DiskUsage>,
+    /// Whether a disk has room, and counts as full only because the blob index, which is on another, has none.
+    pub is_index_full: bool,
+    /// What its space is used for.
+    pub tenants: Tenants,
+}
+
+/// What a node knows about the use of its space, and its store of blobs does not. Earlier releases say 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct Tenants {
+    /// The log and rows of a data disk's replica of the index.
+    pub index_bytes: u64,
+    /// How many other nodes report the same free space.
+    pub other_sharers: u64,
+    /// The placement groups that it is in, or has left and not yet swept.
+    pub groups: u64,
 }
 
 impl StorageUsage {

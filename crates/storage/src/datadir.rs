@@ -352,7 +352,12 @@ impl DataDir {
 
     /// Where the log goes.
     pub fn wal(&self) -> PathBuf {
-        self.path.join("wal")
+        DataDir::wal_in(&self.path)
+    }
+
+    /// The same in a directory that is not open.
+    pub fn wal_in(path: &Path) -> PathBuf {
+        path.join("wal")
     }
 
     /// Where the key-value engine goes.

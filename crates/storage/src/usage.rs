@@ -27,10 +27,12 @@ impl Core {
                 maintain::publish(self, &facts)
             }
         };
+        let reserved_bytes = self.log.reserved_bytes(space);
         Ok(StorageUsage {
             capacity_bytes: space.total_bytes,
             free_bytes: space.available_bytes,
-            reserved_bytes: self.log.reserved_bytes(space),
+            reserved_bytes,
+            is_index_full: reserved_bytes < space.available_bytes && self.log.is_index_full(),
             blobs: totals.blobs,
             live_bytes: totals.bytes,
             dead_bytes,

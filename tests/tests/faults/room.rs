@@ -33,10 +33,10 @@ fn body(number: usize, length: usize) -> Vec<u8> {
 }
 
 impl Store {
-    async fn start(count: usize, args: &[&str]) -> Store {
+    async fn start(count: usize) -> Store {
         let root = scratch_dir();
         let disks = (1..=count).map(|disk| mount(root.path(), disk)).collect();
-        let options = Options::nodes(1).data(root.path().to_owned()).node_per_disk(count).args(args);
+        let options = Options::nodes(1).data(root.path().to_owned()).node_per_disk(count);
         let cluster = Cluster::start(
             options.erasure("auto").args(&["--disk-reserve", &format!("{}MiB", RESERVE_BYTES >> 20)]),
         );
@@ -85,22 +85,27 @@ impl Store {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "only with --long: it copies a gigabyte"]
 async fn a_rebuild_that_does_not_fit_leaves_room_for_clients_and_ends_on_the_replacement() {
-    // All disks hold the index from the start. One that took it over would give half of its room to the log.
-    let mut store = Store::start(4, &["--voters", "5"]).await;
+    let mut store = Store::start(4).await;
     store.await_may_fail(1);
-    let empty: u64 = store.room_bytes().sum();
-    while store.room_bytes().sum::<u64>() > empty * 22 / 100 {
+    // The disk that fails holds the index. Its log will take more than half of the room of the one disk that does not.
+    let victim = store.cluster.await_status(0, "one disk has given up the index", PATIENCE, |status| {
+        let holders: Vec<_> = (1..).zip(store.room_bytes()).filter(|(_, room)| *room < 128 << 20).collect();
+        if holders.len() == 3 { Ok(holders[0].0) } else { Err(status.to_string()) }
+    });
+    let full =
+        store.room_bytes().sum::<u64>() - 4 * store.room_bytes().min().expect("there are disks") * 78 / 100;
+    while store.room_bytes().sum::<u64>() > full {
         assert_eq!(store.put(16, REPLICATED_BYTES), 16);
     }
     store.await_may_fail(0);
-    let address = store.cluster.node(0).disk_address(4);
+    let address = store.cluster.node(0).disk_address(victim);
     for args in [&["disk", "drain", &address][..], &["cluster", "set", "--replicas", "4"]] {
         let refusal = store.cluster.admin(0, args).failure();
         assert!(refusal.contains("MiB more than fits") && refusal.contains(" with room for "), "{refusal}");
     }
 
     store.cluster.node_mut(0).stop();
-    store.disks.pop();
+    store.disks.remove(victim - 1);
     store.cluster.node_mut(0).start();
     store.cluster.await_status(0, "the rebuild has come as far as it can", PATIENCE * 3, |status| {
         let problems = status.problems();
@@ -112,7 +117,7 @@ async fn a_rebuild_that_does_not_fit_leaves_room_for_clients_and_ends_on_the_rep
     });
     assert_eq!((store.put(20, 50_000), store.put(5, 300_000)), (20, 5));
 
-    store.disks.push(mount(store.root.path(), 4));
+    store.disks.push(mount(store.root.path(), victim));
     store.cluster.await_status(0, "the disk is accepted", PATIENCE, |_| {
         let done = store.cluster.admin(0, &["disk", "replace", &address]);
         if done.code == Some(0) { Ok(()) } else { Err(done.stderr) }
@@ -127,8 +132,33 @@ async fn a_rebuild_that_does_not_fit_leaves_room_for_clients_and_ends_on_the_rep
     assert!(!logs.contains("the disk is full"), "{logs}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the planner's tests cover a full blob index"]
+async fn a_full_index_disk_is_not_mistaken_for_full_data_disks() {
+    let root = scratch_dir();
+    let disks: Vec<_> = (1..=4).map(|disk| mount(root.path(), disk)).collect();
+    let mut cluster = Cluster::stopped_alone(Options::nodes(0).data(root.path().to_owned()).node_per_disk(3));
+    cluster.node_mut(0).set_index_disks(1);
+    cluster.node_mut(0).start();
+    cluster.node(0).await_line("Ready", PATIENCE);
+    let bucket = Bucket::create(cluster.node(0), State::Unversioned).await.name;
+    let put = Request::new("PUT", &path_of(&bucket, "a")).body(body(0, REPLICATED_BYTES));
+    e2e::http::send(cluster.node(0), put).expect_status(200);
+
+    disks[3].fill(3 << 20);
+    cluster.await_status(0, "the index disk is blamed", PATIENCE, |status| {
+        let problems = status.problems().concat();
+        assert!(!problems.contains("add ") && status.value()["disks_needed"].is_null(), "{status}");
+        if problems.matches("its blob index is full").count() == 3 { Ok(()) } else { Err(status.to_string()) }
+    });
+    disks[3].empty();
+    cluster.await_status(0, "the store has recovered", PATIENCE, |status| {
+        if status.healthy() { Ok(()) } else { Err(status.to_string()) }
+    });
+}
+
 async fn fill_and_add_a_disk(disks: usize, length: usize) {
-    let mut store = Store::start(disks, &[]).await;
+    let mut store = Store::start(disks).await;
     while store.put(4, length) > 0 {}
     assert!(store.room_bytes().any(|bytes| bytes == 0), "uploads fail although there is room");
 

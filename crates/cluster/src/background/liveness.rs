@@ -11,7 +11,8 @@ use crate::nodes::StorageNodes;
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
 use esker_durability::room::Room;
-use esker_rpc::{DiskState, StorageUsage, Wholeness};
+use esker_index::records::Tally;
+use esker_rpc::{DiskState, StorageUsage, Tenants, Wholeness};
 use esker_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -37,6 +38,12 @@ pub struct NodeLiveness {
     pub disk_failed: bool,
     /// Whether it has been silent for `--lost-after`, and is drained instead of lost because stripes may need it (erasure 21).
     pub overdue: bool,
+    /// What it keeps free for a replica of the index that it is receiving, or is next to take over.
+    pub aside_bytes: u64,
+    /// What it will keep free once as many disks have failed as may.
+    pub aside_later_bytes: u64,
+    /// The shards among its blobs, when this process last read the index's counters.
+    pub shards: Tally,
 }
 
 impl NodeLiveness {
@@ -52,7 +59,19 @@ impl NodeLiveness {
 
     /// Its room at its last answer; none if its size is not known.
     pub fn room(&self) -> Option<Room> {
-        crate::room::of(self.usage.as_ref()?)
+        let room = crate::room::of(self.usage.as_ref()?)?.taking(self.aside_bytes);
+        Some(Room { size_bytes: room.size_bytes.saturating_sub(self.aside_bytes), ..room })
+    }
+
+    /// The node with the room that it will have once other disks have failed or left.
+    #[must_use]
+    pub fn after_failures(self) -> NodeLiveness {
+        NodeLiveness { aside_bytes: self.aside_later_bytes, ..self }
+    }
+
+    /// Whether it takes no blobs despite its room, because the disk with its blob index is full.
+    pub fn is_index_full(&self) -> bool {
+        self.usage.as_ref().is_some_and(|usage| usage.is_index_full)
     }
 
     /// Whether the node answers and has a disk that takes data.
@@ -97,6 +116,8 @@ pub struct Liveness {
     pub absent_index_disks: tokio::sync::watch::Sender<BTreeSet<NodeId>>,
     /// The data disks that are silent because they rebuild their blob indexes.
     pub reindexing: tokio::sync::watch::Sender<BTreeSet<NodeId>>,
+    /// What this node adds to its own answers.
+    pub tenants: tokio::sync::watch::Sender<Tenants>,
 }
 
 impl Liveness {
@@ -114,6 +135,14 @@ impl Liveness {
     pub fn set_failed_disks(&self, failed: &BTreeSet<NodeId>) {
         for (node, liveness) in self.nodes().iter_mut() {
             liveness.disk_failed = failed.contains(node);
+        }
+    }
+
+    /// Replaces the counts of shards, which pings don't distinguish from replicas.
+    pub(crate) fn set_shards(&self, counters: &[(NodeId, Tally)]) {
+        let counters: BTreeMap<NodeId, Tally> = counters.iter().copied().collect();
+        for (node, liveness) in self.nodes().iter_mut() {
+            liveness.shards = counters.get(node).copied().unwrap_or_default();
         }
     }
 
@@ -203,12 +232,15 @@ impl Liveness {
             let old = known.get(&node).cloned().unwrap_or_default();
             let silent_before = old.silent_for;
             let new = match answer {
-                Ok(usage) => NodeLiveness { usage: Some(usage), ..NodeLiveness::default() },
+                Ok(usage) => {
+                    NodeLiveness { usage: Some(usage), shards: old.shards, ..NodeLiveness::default() }
+                }
                 Err(_) => NodeLiveness { silent_for: silent_before.saturating_add(elapsed), ..old },
             };
             log_change(node, silent_before, new.silent_for);
             known.insert(node, new);
         }
+        crate::heirs::set_room_aside(view, &mut known);
     }
 
     fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, NodeLiveness>> {

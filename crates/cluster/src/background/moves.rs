@@ -20,13 +20,18 @@ use tokio::time::Instant;
 pub(super) async fn run(context: &TaskContext) {
     let mut wake_up = WakeUp::new(&context.views);
     let mut schedule = Schedule::default();
+    // The groups that take room here. The leader must not make the node shed others for those that only await a sweep.
+    let mut kept = BTreeSet::new();
     loop {
         let Some(view) = wake_up.view() else {
             wake_up.changed().await;
             continue;
         };
+        kept.extend(view.groups_with(context.node).map(|state| state.group));
+        report_kept(context, &kept);
         let joins = placement_tasks::joins(&view, context.node);
         let foreign = placement_tasks::foreign_groups(&view, context.node);
+        schedule.keep_only(&foreign);
         // What a node has already counts towards a finished copy. So one that lost data gets it back before it copies.
         let is_lacking = context.losses.pending().borrow().is_some();
         let has_joined = !joins.is_empty()
@@ -37,10 +42,15 @@ pub(super) async fn run(context: &TaskContext) {
             });
         let retry = context.settings.retry;
         // A join that is stuck may be waiting for the room that misplaced blobs take.
-        let wait = if has_joined { retry } else { sweep_if_due(context, &mut schedule, &foreign).await };
+        let wait =
+            if has_joined { retry } else { sweep_if_due(context, &mut schedule, &mut kept, &foreign).await };
         let wait = if joins.is_empty() { wait } else { wait.min(retry) };
         wake_up.changed_within(wait).await;
     }
+}
+
+fn report_kept(context: &TaskContext, kept: &BTreeSet<PlacementGroup>) {
+    context.liveness.tenants.send_modify(|tenants| tenants.groups = kept.len() as u64);
 }
 
 /// Pulls, and reports which groups are complete. Returns whether all are.
@@ -67,16 +77,21 @@ async fn report_copied(context: &TaskContext, complete: &[Fence]) -> Result<(), 
 async fn sweep_if_due(
     context: &TaskContext,
     schedule: &mut Schedule,
+    kept: &mut BTreeSet<PlacementGroup>,
     foreign: &BTreeSet<PlacementGroup>,
 ) -> Duration {
     let settings = &context.settings;
     let now = Instant::now();
-    schedule.keep_only(foreign);
     if let Some(wait) = schedule.wait(foreign, now, settings) {
         return wait;
     }
     match context.sweep_misplaced(foreign).await {
-        Ok(sweep) => schedule.swept(sweep, now),
+        Ok(sweep) => {
+            schedule.swept(sweep, now);
+            // Even groups that have blobs left: those may be waiting for room that only further moves make.
+            kept.retain(|group| !foreign.contains(group));
+            report_kept(context, kept);
+        }
         Err(error) => {
             tracing::warn!(%error, "could not delete misplaced blobs; trying again");
             schedule.failed(now);

@@ -182,9 +182,11 @@ impl TaskContext {
     /// Whether this node may fetch a blob. It joins no group at the cost of its clients' last room: the leader knows the size of
     /// groups only roughly, and sends the move elsewhere once it sees the node so full.
     async fn has_room_for(&self, view: &ClusterView, blob: BlobId) -> bool {
-        let Some(room) = self.local.usage().await.ok().as_ref().and_then(crate::room::of) else {
-            return true;
-        };
+        let Ok(usage) = self.local.usage().await else { return true };
+        let Some(room) = crate::room::of(&usage) else { return true };
+        if usage.is_index_full {
+            return false;
+        }
         let is_member = view.placement_of(blob).is_some_and(|state| state.replicas.contains(&self.node));
         if is_member { room.free_bytes > 0 } else { !room.is_well_below(Mark::Clients) }
     }

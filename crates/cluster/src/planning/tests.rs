@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::small_clusters::{topology, view};
-use esker_rpc::{StorageUsage, Wholeness};
+use esker_index::records::Tally;
+use esker_rpc::{DiskCondition, DiskUsage, StorageUsage, Wholeness};
 use esker_types::NodeRoles;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -173,10 +174,9 @@ fn a_silent_node_is_not_lost_while_another_replica_lacks_what_it_had_on_a_failed
             let silent_for = if node == NodeId(3) { HOUR } else { Duration::ZERO };
             let wholeness = if node == NodeId(1) { wholeness } else { Wholeness::Whole };
             Some(NodeLiveness {
-                disk_failed: false,
-                overdue: false,
                 silent_for,
                 usage: Some(StorageUsage { wholeness, ..StorageUsage::default() }),
+                ..NodeLiveness::default()
             })
         }
     };
@@ -269,6 +269,10 @@ fn a_rebuild_on_a_full_node_waits_rather_than_lower_the_write_quorum() {
     assert_eq!(targets_by(&stuck, &filled(&stuck, &[900, 0, 0, 900])), [(0, vec![1, 4])]);
     let halved = view(&[Active, Lost, Lost, Lost, Active], &[(&[1, 2, 3], &[1, 4, 5])]);
     assert_eq!(targets_by(&halved, &filled(&halved, &[900, 0, 0, 0, 0])), [(0, vec![1, 5])]);
+    for (target, expected) in [([1, 4], vec![(0, vec![1, 5])]), ([1, 5], vec![])] {
+        let last = view(&[Active, Lost, Lost, Lost, Active], &[(&[1, 2, 3], &target)]);
+        assert_eq!(targets_by(&last, &filled(&last, &[900, 0, 0, 0, 0])), expected);
+    }
 }
 
 #[test]
@@ -286,4 +290,61 @@ fn a_silent_node_is_not_lost_while_its_groups_have_no_room_elsewhere() {
     };
     assert_eq!(outcome(2000), (Some(NodeId(3)), vec![]));
     assert_eq!(outcome(400), (None, vec![NodeId(3)]));
+}
+
+/// How many moves begin if node 4 has so much free, the others have plenty, and its answer is changed like this.
+fn moves_if(view: &ClusterView, free_bytes: u64, change: impl Fn(&mut StorageUsage)) -> usize {
+    let free = [5000, 5000, 5000, free_bytes];
+    let liveness = |node: NodeId| {
+        let mut signs = filled(view, &free)(node)?;
+        signs.usage.iter_mut().filter(|_| node.0 == 4).for_each(&change);
+        Some(signs)
+    };
+    targets_by(view, &liveness).len()
+}
+
+/// Each of four nodes is in 30 groups.
+fn balanced() -> ClusterView {
+    let sets: [(&[u64], &[u64]); 4] =
+        [(&[1, 2, 3], &[]), (&[1, 2, 4], &[]), (&[1, 3, 4], &[]), (&[2, 3, 4], &[])];
+    view(&[Active; 4], &sets.repeat(10))
+}
+
+/// Node 4 has to rebuild ten groups.
+fn degraded() -> ClusterView {
+    view(&[Active, Active, Lost, Active], &[(&[1, 2, 3][..], &[][..]); 10])
+}
+
+#[test]
+fn groups_that_await_their_sweep_count_as_shed() {
+    let shed = |groups| moves_if(&balanced(), 0, |usage| usage.tenants.groups = groups);
+    assert_eq!([30, 32, 33].map(shed), [3, 1, 0]);
+}
+
+#[test]
+fn a_node_whose_blob_index_is_full_keeps_its_groups_and_gets_no_more() {
+    let close = |usage: &mut StorageUsage| {
+        usage.is_index_full = true;
+        usage.disks = vec![DiskUsage { condition: DiskCondition::Full, ..DiskUsage::default() }];
+    };
+    let joining = view(&[Active; 4], &[(&[1, 2, 3], &[1, 2, 4])]);
+    assert_eq!([balanced(), degraded(), joining].map(|view| moves_if(&view, 5000, close)), [0, 0, 1]);
+}
+
+#[test]
+fn shared_free_space_counts_once() {
+    let rebuilt = |others| moves_if(&degraded(), 2000, |usage| usage.tenants.other_sharers = others);
+    assert_eq!([0, 4].map(rebuilt), [10, 3]);
+}
+
+#[test]
+fn shards_do_not_make_groups_seem_larger() {
+    let view = degraded();
+    let liveness = |node| {
+        let mut signs = filled(&view, &[2000; 4])(node)?;
+        signs.shards = Tally { count: 5, bytes: 5000 };
+        signs.usage.as_mut()?.live_bytes += 5000;
+        Some(signs)
+    };
+    assert_eq!(targets_by(&view, &liveness).len(), 10);
 }

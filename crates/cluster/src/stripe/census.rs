@@ -138,7 +138,9 @@ impl Census {
         if self.proposer.level(GroupId::DIRECTORY) < FormatLevel::Five {
             return Ok(Default::default());
         }
-        erasure_status(&self.proposer, &groups.open()).await
+        let (status, silent) = erasure_status(&self.proposer, &groups.open()).await?;
+        self.liveness.set_shards(&status.nodes);
+        Ok((status, silent))
     }
 
     /// Checks up to `limit` stripes after a blob, group by group; none if there are no more.

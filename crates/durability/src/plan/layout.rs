@@ -78,8 +78,10 @@ impl Layout {
 
     /// Whether a node is in too many sets for a mark. One that is only a little below it may keep as many as it had.
     pub(super) fn overflows(&self, at: At, mark: Mark) -> bool {
-        let must_yield = self.room(at).is_some_and(|it| it.room.is_well_below(mark));
-        self.held[at] > self.limits[at][mark as usize] && (must_yield || self.held[at] > self.held_before[at])
+        let excess = self.held[at].saturating_sub(self.limits[at][mark as usize]);
+        let must_yield =
+            self.room(at).is_some_and(|it| it.room.is_well_below(mark) && excess > it.unswept as u64);
+        must_yield || excess > 0 && self.held[at] > self.held_before[at]
     }
 
     /// The sets, of the nodes' places.

@@ -22,6 +22,10 @@ pub struct GroupRoom {
     pub held: usize,
     /// Those that it was still copying.
     pub arriving: usize,
+    /// Those that it had left, and whose blobs it had yet to delete.
+    pub unswept: usize,
+    /// Whether it takes no blobs whatever its room, because its blob index is full.
+    pub is_closed: bool,
     /// The mean size of a group, or more.
     pub group_bytes: u64,
     /// The mean size of a blob.
@@ -44,6 +48,7 @@ impl GroupRoom {
         let excess = DEVIATIONS * (u128::from(self.group_bytes) * u128::from(self.blob_bytes)).isqrt();
         let caution = excess.saturating_sub(gap_bytes.into()).cast_signed();
         let more = (above - caution).max(above.min(0)).div_euclid(self.group_bytes.max(1).into());
+        let more = if self.is_closed { more.min(0) } else { more };
         u64::try_from((self.held as i128 + more).max(0)).unwrap_or(u64::MAX)
     }
 }

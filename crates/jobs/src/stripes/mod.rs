@@ -37,6 +37,8 @@ pub(crate) struct Stripes {
     /// Walks in a row that retried the one before.
     retries: u32,
     strikes: Strikes,
+    /// The need for relief that the last walk ended with.
+    unrelieved: Option<u64>,
     /// Whether the last round saw no stripes; none if this node does not lead, or coding was never on.
     is_idle: Option<bool>,
 }
@@ -52,6 +54,7 @@ impl Stripes {
             balance_floor_bytes: settings.balance_floor_bytes,
             retries: 0,
             strikes: Strikes::default(),
+            unrelieved: None,
             is_idle: None,
         }
     }
@@ -64,6 +67,7 @@ impl Stripes {
             silent_groups,
             liveness: self.census.liveness.all().into_iter().collect(),
             strikes: self.strikes.clone(),
+            unrelieved: self.unrelieved,
             timing: self.timing,
             balance_floor_bytes: self.balance_floor_bytes,
         })

@@ -9,6 +9,7 @@ use esker_durability::room::{Mark, Room};
 use esker_index::query::ErasureStatus;
 use esker_types::{GroupId, NodeId, NodeRole, NodeState};
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 /// The topology, the counters of shards, and which nodes answer.
@@ -23,6 +24,8 @@ pub(super) struct Situation {
     pub(super) strikes: Strikes,
     pub(super) timing: WalkTiming,
     pub(super) balance_floor_bytes: u64,
+    /// The [need for relief](Self::relief_digest) that the last walk ended with.
+    pub(super) unrelieved: Option<u64>,
 }
 
 impl Situation {
@@ -42,23 +45,40 @@ impl Situation {
         self.liveness.get(&node).filter(|_| self.answers(node))?.room()
     }
 
-    /// Whether a node with shards is running out of room, while another has some to offer.
+    /// Whether a walk may find shards to move for room. Only the rows show whether the limits for hosts and zones allow that,
+    /// so a need that a walk has left is not looked at again until it changes.
     pub(super) fn wants_relief(&self) -> bool {
+        self.relief_digest().is_some_and(|need| Some(need) != self.unrelieved)
+    }
+
+    /// Covers the nodes with shards that are running out of room, those that have some to offer, and the room of both in steps
+    /// of 0.5 %. None without such a pair.
+    pub(super) fn relief_digest(&self) -> Option<u64> {
         // A node that has a shard of every stripe can take no other, however much room it has.
         let stripes: u64 = self.status.codes.iter().map(|(_, blobs)| blobs.count).sum();
         let saturated = self.status.nodes.iter().filter(|(_, shards)| shards.count >= stripes);
         let saturated: Vec<NodeId> = saturated.map(|(node, _)| *node).collect();
-        let may_take = |node: NodeId| !self.is_leaving(node) && !saturated.contains(&node);
-        let holders = self.status.nodes.iter().filter_map(|(node, _)| self.room(*node));
-        holders.filter(|room| room.is_well_below(Mark::Spare)).any(|from| {
-            let takers = self.liveness.keys().filter(|node| may_take(**node));
-            takers.filter_map(|node| self.room(*node)).any(|to| from.yields_to(to, 0))
-        })
+        let may_take =
+            |node: &&NodeId| self.has_room(**node) && !self.is_leaving(**node) && !saturated.contains(node);
+        let measured = |node: &NodeId| Some((*node, self.room(*node)?));
+        let takers: Vec<_> = self.liveness.keys().filter(may_take).filter_map(measured).collect();
+        let holders = self.status.nodes.iter().filter_map(|(node, _)| measured(node));
+        let mut hasher = None;
+        for (holder, from) in holders.filter(|(_, room)| room.is_well_below(Mark::Spare)) {
+            for (taker, to) in takers.iter().filter(|(_, to)| from.yields_to(*to, 0)) {
+                (holder, from.free_permille() / 5, taker, to.free_permille() / 5)
+                    .hash(hasher.get_or_insert_with(DefaultHasher::new));
+            }
+        }
+        hasher.map(|hasher| hasher.finish())
     }
 
     /// Whether the node may take a shard into its reserve, even if it is full (erasure 22).
     pub(super) fn is_writable(&self, node: NodeId) -> bool {
-        self.answers(node) && self.view.present(node).is_some() && !self.has_failed(node)
+        self.answers(node)
+            && self.view.present(node).is_some()
+            && !self.has_failed(node)
+            && !self.liveness[&node].is_index_full()
     }
 
     /// Changes when a count of shards becomes out of date.

@@ -55,8 +55,8 @@ struct Pass {
     is_paused: bool,
     /// Whether it met a stripe that needs another look: one that could not be changed or fully checked.
     is_blocked: bool,
-    /// Whether nodes were still running out of room at its end. Nothing announces that uploads have made that worse.
-    wants_relief: bool,
+    /// The need for relief at its end.
+    unrelieved: Option<u64>,
     failures: u64,
     last_failure: String,
 }
@@ -105,8 +105,11 @@ impl<'a> Walk<'a> {
         let has_work_left = last.is_blocked || last.failures > 0;
         self.report.finished_at = self.now();
         self.report.retry_at = NEVER;
+        // While uploads keep changing the need for relief, retries keep the walks apart.
+        let wants_relief = last.unrelieved.is_some() && last.unrelieved != self.job.unrelieved;
+        self.job.unrelieved = last.unrelieved;
         // Nothing announces that a loss was accepted or its data deleted.
-        if has_work_left || last.wants_relief || last.findings.unreadable > 0 {
+        if has_work_left || wants_relief || last.findings.unreadable > 0 {
             self.schedule_retry();
         }
         if self.has_repaired && self.report.repeat_at == NEVER {
@@ -163,7 +166,7 @@ impl<'a> Walk<'a> {
                 self.report = self.findings.report(&self.report, to_balance_bytes);
             }
             if is_last {
-                pass.wants_relief = situation.wants_relief();
+                pass.unrelieved = situation.relief_digest();
                 if self.report.is_surveyed() {
                     self.report.whole_at =
                         if self.report.damaged == 0 { self.report.started_at } else { NEVER };

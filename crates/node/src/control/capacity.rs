@@ -1,7 +1,7 @@
 //! Whether the data fits, now and after the failures that the margins allow. Pure.
 
 use super::sharing;
-use super::status::{Margin, Status};
+use super::status::{Disk, Margin, Status};
 use esker_client::api::cluster::outlook::DisksNeeded;
 use esker_client::format::{bytes, counted};
 use esker_durability::room::Store;
@@ -9,14 +9,15 @@ use esker_durability::room::Store;
 /// Operators are warned when this much more data would leave no room for a rebuild.
 const NOTICE_PERCENT: u64 = 10;
 
-/// Lowers the margins of the service to the failures that can be rebuilt, and says what the store lacks.
-pub(super) fn assess(status: &mut Status, store: &Store) {
+/// Lowers the margins of the service to the failures that can be rebuilt, and says what the store lacks. `rebuilding` is the
+/// store with the room that is left once further disks have taken over the index.
+pub(super) fn assess(status: &mut Status, store: &Store, rebuilding: &Store) {
     status.disks_needed =
         store.disks_needed().map(|more| DisksNeeded { count: more.count, size_bytes: more.size_bytes });
     limit_margins(
         status,
-        |margin| rebuilds(store, margin),
-        |margin| rebuilds(&store.grown(NOTICE_PERCENT), margin),
+        |margin| rebuilds(rebuilding, margin),
+        |margin| rebuilds(&rebuilding.grown(NOTICE_PERCENT), margin),
     );
     if status.disks_needed.is_some() && problem(status).is_none() {
         status.warnings.push(format!("the store is nearly full: {}", remedy(status)));
@@ -65,13 +66,18 @@ pub(super) fn problem(status: &Status) -> Option<String> {
         let groups = counted(status.data.without_room, "placement group", "placement groups");
         return Some(format!("there is no room to rebuild or move {groups}: {}", remedy(status)));
     }
-    let mut disks =
-        status.nodes.iter().filter(|node| node.reachable == Some(true)).filter_map(|node| node.disk.as_ref());
-    (status.disks_needed.is_some() && disks.any(|disk| disk.full))
+    (status.disks_needed.is_some() && current_disks(status).any(|disk| disk.full && !disk.index_full))
         .then(|| format!("the store is full: {}", remedy(status)))
 }
 
+fn current_disks(status: &Status) -> impl Iterator<Item = &Disk> {
+    status.nodes.iter().filter(|node| node.reachable == Some(true)).filter_map(|node| node.disk.as_ref())
+}
+
 fn remedy(status: &Status) -> String {
+    if status.disks_needed.is_none() && current_disks(status).any(|disk| disk.index_full) {
+        return "make room on the disks with the blob indexes".to_owned();
+    }
     let disks = status.disks_needed.map_or_else(
         || "a disk".to_owned(),
         |more| {
@@ -88,7 +94,7 @@ fn remedy(status: &Status) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::status::{Disk, Node, Redundancy};
+    use crate::control::status::{Node, Redundancy};
     use esker_client::api::cluster::outlook::DiskMargins;
 
     /// There is room to rebuild so many nodes now, and so many after some growth.

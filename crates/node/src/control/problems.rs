@@ -101,7 +101,12 @@ fn of_writes(status: &Status) -> Vec<String> {
     let mut problems: Vec<String> = full
         .map(|node| {
             let who = name_of(&node.id, &node.address);
-            format!("no disk of {who} has room for data: free space, or add a disk or a node")
+            match node.disk.as_ref().is_some_and(|disk| disk.index_full) {
+                true => format!(
+                    "{who} has room, but the disk with its blob index is full: make room on that disk"
+                ),
+                false => format!("no disk of {who} has room for data: free space, or add a disk or a node"),
+            }
         })
         .collect();
     let Data { unwritable, placement_groups, .. } = status.data;

@@ -7,7 +7,7 @@ use super::disks;
 use super::erasure;
 use super::forecast::{self, SpaceWatch, ask_index_spaces};
 use super::problems::{busy_groups, problems};
-use super::redundancy::{pool_sharers, redundancy, unknown_stripes, warnings};
+use super::redundancy::{redundancy, unknown_stripes, warnings};
 use super::status::{
     Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, ServerDisk, Settings, Status, Work,
 };
@@ -242,21 +242,14 @@ impl Report {
             redundancy(view, status, &late, corrupt).filter(|_| findings.unknown_loss.is_none());
         status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         status.warnings.extend(index_disks::pending_move(view));
-        let unshared = |node| {
-            let mut signs = liveness(node)?;
-            if let Some(usage) = &mut signs.usage {
-                let sharers = pool_sharers(status, node);
-                usage.free_bytes /= sharers;
-                usage.reserved_bytes /= sharers;
-            }
-            Some(signs)
-        };
+        let (rows, later) = (rows.unwrap_or_default(), |node| Some(liveness(node)?.after_failures()));
         if status.redundancy.is_some()
-            && let Some(store) = esker_cluster::room::store(view, &unshared, &rows.unwrap_or_default())
+            && let Some(store) = esker_cluster::room::store(view, &liveness, &rows)
+            && let Some(rebuilding) = esker_cluster::room::store(view, &later, &rows)
         {
-            capacity::assess(status, &store);
+            capacity::assess(status, &store, &rebuilding);
+            status.forecast = self.space().forecast(&store, status);
         }
-        status.forecast = self.space().forecast(view, status);
         status.warnings.extend(forecast::warning(status));
         if self.metadata().leads(GroupId::DIRECTORY) {
             self.space().publish(status);
@@ -402,7 +395,7 @@ fn role_name(role: NodeRole) -> &'static str {
 }
 
 fn disk(usage: StorageUsage, now: Timestamp) -> Disk {
-    let full = usage.is_full();
+    let (full, index_full) = (usage.is_full(), usage.is_index_full);
     let StorageUsage { capacity_bytes, free_bytes, blobs, live_bytes, dead_bytes, .. } = usage;
     let StorageUsage { scrubbed, disk, wholeness, disks, .. } = usage;
     let Scrubbed { blobs: read, bytes, damaged, rounds, reached_millis } = scrubbed;
@@ -420,6 +413,7 @@ fn disk(usage: StorageUsage, now: Timestamp) -> Disk {
         scrub,
         retired,
         full,
+        index_full,
         lacking,
         data_dirs,
     }

@@ -6,10 +6,10 @@ use super::unit::{Unit, UnitState, Units};
 use crate::put::blocking;
 use crate::store::SegmentStore;
 use esker_env::RateLimit;
-use esker_rpc::{Storage as _, StorageError};
+use esker_rpc::{Storage as _, StorageError, Tenants};
 use esker_types::BlobId;
-use std::sync::Arc;
-use tokio::sync::{Mutex, RwLock};
+use std::sync::{Arc, OnceLock};
+use tokio::sync::{Mutex, RwLock, watch};
 use tokio_util::sync::CancellationToken;
 
 /// Blobs on all disks of a node. Its calls need a tokio runtime, like those of a [`SegmentStore`].
@@ -24,6 +24,7 @@ pub struct NodeStore {
     settling: Arc<Mutex<()>>,
     tracker: Tracker,
     rescue: RateLimit,
+    tenants: OnceLock<watch::Receiver<Tenants>>,
 }
 
 impl NodeStore {
@@ -37,7 +38,17 @@ impl NodeStore {
             settling,
             tracker,
             rescue,
+            tenants: OnceLock::new(),
         }
+    }
+
+    /// Makes its usage include these figures. Only the first call counts.
+    pub fn report_tenants(&self, tenants: watch::Receiver<Tenants>) {
+        let _ = self.tenants.set(tenants);
+    }
+
+    pub(super) fn tenants(&self) -> Tenants {
+        self.tenants.get().map(|tenants| *tenants.borrow()).unwrap_or_default()
     }
 
     pub(super) fn units(&self) -> &Arc<Units> {

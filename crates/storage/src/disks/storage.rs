@@ -213,8 +213,10 @@ impl Storage for NodeStore {
     }
 
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
+        // First, so that a sweep is never reported without the space that it has freed.
+        let tenants = self.tenants();
         let usage = self.look(super::usage::usage).await?;
-        Ok(StorageUsage { wholeness: self.tracker().wholeness(), ..usage })
+        Ok(StorageUsage { wholeness: self.tracker().wholeness(), tenants, ..usage })
     }
 
     fn claims_all_listed(&self) -> bool {

@@ -92,7 +92,8 @@ impl Unit {
     fn space(&self) -> Option<(u64, u64)> {
         let core = self.sound()?.core();
         let space = core.disk.space(&core.dir).ok()?;
-        let room_bytes = space.available_bytes - core.log.reserved_bytes(space);
+        let room_bytes =
+            if core.log.is_index_full() { 0 } else { space.available_bytes - core.log.reserved_bytes(space) };
         self.full.store(room_bytes == 0, Ordering::Relaxed);
         Some((space.available_bytes, room_bytes))
     }

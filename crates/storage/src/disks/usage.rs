@@ -27,7 +27,14 @@ fn of(unit: &Unit) -> (DiskUsage, Option<StorageUsage>) {
     let (condition, why) = match (because, &usage) {
         (Some(because), _) => (DiskCondition::Retired, because),
         (None, Err(error)) => (DiskCondition::Full, error.to_string()),
-        (None, Ok(_)) if unit.look_if_full() => (DiskCondition::Full, "what is free is reserved".to_owned()),
+        (None, Ok(usage)) if unit.look_if_full() => {
+            let why = if usage.is_index_full {
+                "the disk with its blob index is full"
+            } else {
+                "what is free is reserved"
+            };
+            (DiskCondition::Full, why.to_owned())
+        }
         (None, Ok(_)) => (DiskCondition::Sound, String::new()),
     };
     let capacity_bytes = known.map_or(0, |usage| usage.capacity_bytes);
@@ -58,6 +65,7 @@ pub(super) fn usage(units: &Units) -> Result<StorageUsage, StorageError> {
                 all.capacity_bytes += usage.capacity_bytes;
                 all.free_bytes += usage.free_bytes;
                 all.reserved_bytes += usage.reserved_bytes;
+                all.is_index_full |= usage.is_index_full;
             }
             if usage.disk == DiskState::Sound {
                 all.disk = DiskState::Sound;

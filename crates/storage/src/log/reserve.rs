@@ -132,13 +132,13 @@ impl Log {
     }
 
     /// Whether the blob index, which may be on another disk, has no room for new blobs.
-    fn is_index_full(&self) -> bool {
+    pub(crate) fn is_index_full(&self) -> bool {
         self.engine.spare_bytes() == 0
     }
 
-    /// The part of the free space that uploads can't count on: all of it while the blob index is full.
+    /// The part of the free space that uploads can't count on.
     pub(crate) fn reserved_bytes(&self, space: DiskSpace) -> u64 {
-        if self.is_index_full() { space.available_bytes } else { self.options.reserved_bytes(space) }
+        self.options.reserved_bytes(space)
     }
 
     /// Whether the disk can give so many bytes for this purpose.

@@ -17,6 +17,8 @@ pub struct Forecast {
     pub room_bytes: u64,
     /// Rounded down. None without growth.
     pub full_in_days: Option<u64>,
+    /// Whether an index disk will be full before the data disks. The room and the days then end with it.
+    pub limited_by_index: bool,
 }
 
 impl Forecast {
@@ -38,6 +40,9 @@ impl fmt::Display for Forecast {
         };
         let growth = bytes(self.growth_bytes_per_day);
         match self.time_left() {
+            Some(left) if self.limited_by_index => {
+                write!(f, "an index disk is full in {left}, at its recent growth")
+            }
             Some(left) => write!(f, "full in {left}, at the {growth} a day of the last {period}"),
             None => write!(f, "no growth in the last {period}"),
         }
@@ -61,6 +66,8 @@ pub struct IndexSpace {
     pub free_bytes: u64,
     /// Whether only its reserve is left.
     pub full: bool,
+    /// When that will be, at its mean growth of the last week. Rounded down; none without growth.
+    pub full_in_days: Option<u64>,
 }
 
 /// How many more disks of one kind may fail, whichever they are. None where that has happened already.

@@ -258,6 +258,9 @@ pub struct Disk {
     /// Whether none of its disks has room for data.
     #[serde(default)]
     pub full: bool,
+    /// Whether that is only because the disk with its blob index is full.
+    #[serde(default)]
+    pub index_full: bool,
     /// Whether it does not have all again that it had on a disk that failed.
     #[serde(default)]
     pub lacking: bool,

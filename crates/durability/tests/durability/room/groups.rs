@@ -41,7 +41,15 @@ impl Cluster {
         for _ in 0..400 {
             for at in 0..self.nodes.len() {
                 let (room, held) = (self.room(at), self.held(at));
-                self.nodes[at].room = Some(GroupRoom { room, held, arriving: 0, group_bytes, blob_bytes: 1 });
+                self.nodes[at].room = Some(GroupRoom {
+                    room,
+                    held,
+                    arriving: 0,
+                    unswept: 0,
+                    is_closed: false,
+                    group_bytes,
+                    blob_bytes: 1,
+                });
             }
             let admitted = admit(&self.nodes, &self.sets, plan(&self.nodes, &self.sets, REPLICAS));
             if admitted.is_empty() {
@@ -76,8 +84,15 @@ fn a_group_without_a_quorum_goes_first_and_may_take_some_of_the_clients_room() {
     let changes = plan(&cluster.nodes, &cluster.sets, REPLICAS);
     for (free_bytes, expected) in [(7000, vec![1, 0]), (6000, vec![1]), (3500, vec![1]), (2500, vec![])] {
         let room = Room { free_bytes, size_bytes: 100_000 };
-        cluster.nodes[4].room =
-            Some(GroupRoom { room, held: 0, arriving: 0, group_bytes: GROUP_BYTES, blob_bytes: 1 });
+        cluster.nodes[4].room = Some(GroupRoom {
+            room,
+            held: 0,
+            arriving: 0,
+            unswept: 0,
+            is_closed: false,
+            group_bytes: GROUP_BYTES,
+            blob_bytes: 1,
+        });
         let mut admitted = admit(&cluster.nodes, &cluster.sets, changes.clone());
         admitted.retain(|change| change.target.contains(&NodeId(4)));
         let groups: Vec<u16> = batch(&admitted, &BTreeMap::new(), 2).iter().map(|it| it.group.0).collect();

@@ -256,6 +256,7 @@ impl<'a> Planner<'a> {
                 self.topology.choose(code, |node| {
                     let freed = if holds(row, node) { row.payload_length() } else { 0 };
                     let gains = freed >= bytes
+                        && self.situation.is_writable(node)
                         && self.rooms.during(node).is_some_and(|room| room.free_bytes >= bytes);
                     let fits = is_sound(node) && (gains || self.rooms.can_take(node, bytes, *mark));
                     fits.then(|| self.balance.used(node).saturating_sub(freed))

@@ -131,6 +131,7 @@ impl Cluster {
             liveness,
             strikes: self.strikes.clone(),
             timing: WalkTiming::default(),
+            unrelieved: None,
             balance_floor_bytes: self.balance_floor_bytes,
         }
     }
@@ -335,6 +336,19 @@ fn recoding_leaves_a_tenth_free_and_a_repair_takes_a_full_node_if_there_is_no_ot
     assert_eq!(cluster.change().1, [4]);
     fill(&mut cluster, 4, 1, DiskCondition::Full);
     assert_eq!(cluster.change().1, [1]);
+}
+
+#[test]
+fn relief_that_the_limit_for_hosts_forbids_is_not_sought_again_until_room_changes() {
+    let mut cluster = Cluster::new("abcc", "2+1").with("2+1", &[1, 2, 3]);
+    cluster.sizes = [(NodeId(1), CHUNK_BYTES / 2), (NodeId(4), 10 * CHUNK_BYTES)].into();
+    assert!(cluster.situation().wants_relief());
+    assert_eq!(cluster.settle(), 0);
+    let unrelieved = cluster.situation().relief_digest();
+    assert!(!Situation { unrelieved, ..cluster.situation() }.wants_relief());
+    cluster.add('a', 1);
+    cluster.sizes.insert(NodeId(5), 10 * CHUNK_BYTES);
+    assert!(Situation { unrelieved, ..cluster.situation() }.wants_relief());
 }
 
 #[test]

@@ -1,12 +1,14 @@
 //! Whether the data still fits after a drain, or with other replicas or another code. Pure.
 
+use crate::replica::share::Situation;
 use esker_client::format::{bytes, counted};
+use esker_cluster::background::NodeLiveness;
 use esker_cluster::planning::{self, LivenessOf};
 use esker_cluster::topology::Topology;
 use esker_cluster::{ClusterView, room};
 use esker_index::query::ErasureStatus;
 use esker_rpc::ControlError;
-use esker_types::{ErasureMode, NodeId, NodeState};
+use esker_types::{ErasureMode, NodeId, NodeRole, NodeState};
 use std::num::NonZeroU8;
 
 /// What an operator wants to change.
@@ -35,6 +37,35 @@ impl Intent {
         ClusterView::with_erasure(Topology { version: view.version(), settings, nodes, placements }, erasure)
     }
 
+    /// Refuses a change that hands an index of this size to a data disk without room for it.
+    pub(crate) fn check_index_room(
+        self,
+        view: &ClusterView,
+        index_bytes: u64,
+        liveness: &LivenessOf<'_>,
+    ) -> Result<(), ControlError> {
+        let (changed, signs) = (self.applied_to(view), |node| liveness(node).unwrap_or_default());
+        let holds =
+            |view: &ClusterView, node| Situation { view, voters: &[], liveness: &signs }.should_hold(node);
+        for (node, record) in view.nodes() {
+            if !record.info.roles.has(NodeRole::Metadata)
+                && !signs(*node).is_down()
+                && let Some(room) = (NodeLiveness { aside_bytes: 0, ..signs(*node) }).room()
+                && room.free_bytes < index_bytes
+                && holds(&changed, *node)
+                && !holds(view, *node)
+            {
+                return Err(ControlError::Refused(format!(
+                    "disk {} would take over the index, which needs {}, but has room for only {}. Add a disk, or delete data first",
+                    record.info.address,
+                    bytes(index_bytes),
+                    bytes(room.free_bytes)
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Refuses a change after which more data has no room than before. So a full store may still take a code that saves space.
     /// Nothing is refused while sizes are unknown: moves stop by themselves where room ends.
     pub(crate) fn check_room(
@@ -44,8 +75,12 @@ impl Intent {
         liveness: &LivenessOf<'_>,
     ) -> Result<(), ControlError> {
         let changed = self.applied_to(view);
+        let later = |node| match self {
+            Intent::Drain(_) => liveness(node).map(NodeLiveness::after_failures),
+            Intent::Convert { .. } => liveness(node),
+        };
         let Some((before, mut after)) =
-            room::store(view, liveness, erasure).zip(room::store(&changed, liveness, erasure))
+            room::store(view, liveness, erasure).zip(room::store(&changed, &later, erasure))
         else {
             return Ok(());
         };
@@ -92,11 +127,10 @@ impl Intent {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_cluster::background::NodeLiveness;
     use esker_index::records::{ErasureRecord, Tally};
     use esker_rpc::StorageUsage;
     use esker_rpc::testing::sample;
-    use esker_types::ErasureSettings;
+    use esker_types::{ErasureSettings, NodeRoles};
 
     const DRAIN: Intent = Intent::Drain(NodeId(1));
 
@@ -155,5 +189,23 @@ mod tests {
         {
             assert_eq!(refusal(mode, 100, intent), None, "{intent:?}");
         }
+    }
+
+    #[test]
+    fn an_index_disk_is_drained_only_if_the_data_disks_can_hold_the_index() {
+        let nodes = (1..=4).map(|id: u64| {
+            let (node, mut record) = sample::node(id, NodeState::Active, &format!("a:1/{id}"), "a");
+            record.info.roles =
+                NodeRoles::new([if id == 1 { NodeRole::Metadata } else { NodeRole::Storage }]).unwrap();
+            record.info.weight = 1;
+            (node, record)
+        });
+        let view = ClusterView::new(sample::topology(nodes, []));
+        let usage =
+            StorageUsage { capacity_bytes: 900 << 20, free_bytes: 200 << 20, ..StorageUsage::default() };
+        let liveness = |_| Some(NodeLiveness { usage: Some(usage.clone()), ..NodeLiveness::default() });
+        assert!(DRAIN.check_index_room(&view, 200 << 20, &liveness).is_ok());
+        let why = DRAIN.check_index_room(&view, 300 << 20, &liveness).unwrap_err().to_string();
+        assert!(why.contains("needs 300") && why.contains("only 200"), "{why}");
     }
 }

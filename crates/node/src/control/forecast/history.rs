@@ -10,8 +10,10 @@ const INTERVAL_SECONDS: u64 = 3_600;
 const WINDOW_SECONDS: u64 = 7 * DAY_SECONDS;
 /// Over a shorter time, a single upload would look like a trend.
 const OBSERVED_SECONDS_MIN: u64 = 6 * 3_600;
+/// Over a shorter time since a deletion, the daily rotation of a backup would look like one.
+const REGROWN_SECONDS_MIN: u64 = 2 * DAY_SECONDS;
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Sample {
     /// On the history's own time scale, which never jumps.
     pub(super) seconds: u64,
@@ -19,14 +21,17 @@ pub(super) struct Sample {
     pub(super) stored_bytes: u64,
     /// The space in use on the storage nodes' disks.
     pub(super) used_bytes: u64,
+    /// The space in use on this node's disk, if it keeps only the index.
+    pub(super) index_bytes: Option<u64>,
 }
 
-/// How fast the store has grown, and to what size.
+/// How fast the store has grown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Growth {
     pub(super) bytes_per_day: u64,
+    /// That of this node's disk, if it keeps only the index.
+    pub(super) index_bytes_per_day: Option<u64>,
     pub(super) observed_seconds: u64,
-    pub(super) stored_bytes: u64,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -65,19 +70,31 @@ impl History {
 
     /// None until the samples cover enough time.
     pub(super) fn growth(&self) -> Option<Growth> {
-        let (first, last) = (self.samples.first()?, self.samples.last()?);
-        let observed_seconds =
-            last.seconds.checked_sub(first.seconds).filter(|span| *span >= OBSERVED_SECONDS_MIN)?;
-        // Copies and forks add objects that take no space, so the disks' own growth is an upper limit.
-        let rises = self.samples.windows(2).map(|pair| pair[1].used_bytes.saturating_sub(pair[0].used_bytes));
-        let bytes =
-            last.stored_bytes.saturating_sub(first.stored_bytes).min(rises.fold(0, u64::saturating_add));
-        let per_day = u128::from(bytes) * u128::from(DAY_SECONDS) / u128::from(observed_seconds);
-        Some(Growth {
-            bytes_per_day: per_day.try_into().unwrap_or(u64::MAX),
-            observed_seconds,
-            stored_bytes: last.stored_bytes,
-        })
+        let (bytes_per_day, observed_seconds) = self.trend(|sample| Some(sample.stored_bytes))?;
+        let index_bytes_per_day = self.trend(|sample| sample.index_bytes).map(|(bytes, _)| bytes);
+        Some(Growth { bytes_per_day, index_bytes_per_day, observed_seconds })
+    }
+
+    /// The daily growth of a size, and the seconds that it is the mean of: since the first sample, or since the lowest if that
+    /// is faster. Otherwise one large deletion would hide all growth for a week.
+    fn trend(&self, size: fn(&Sample) -> Option<u64>) -> Option<(u64, u64)> {
+        let since = |start: usize, seconds_min: u64| {
+            let samples = &self.samples[start..];
+            let (first, last) = (samples.first()?, samples.last()?);
+            let seconds = last.seconds.checked_sub(first.seconds).filter(|span| *span >= seconds_min)?;
+            // Copies and forks add objects that take no space, so the disks' own growth is an upper limit.
+            let rises = samples.windows(2).map(|pair| {
+                let rise = |used: fn(&Sample) -> u64| used(&pair[1]).saturating_sub(used(&pair[0]));
+                rise(|it| it.used_bytes).saturating_add(rise(|it| it.index_bytes.unwrap_or(0)))
+            });
+            let bytes = size(last)?.saturating_sub(size(first)?).min(rises.fold(0, u64::saturating_add));
+            let per_day = u128::from(bytes) * u128::from(DAY_SECONDS) / u128::from(seconds);
+            Some((u64::try_from(per_day).unwrap_or(u64::MAX), seconds))
+        };
+        let mut measured =
+            self.samples.iter().enumerate().filter_map(|(at, sample)| Some((size(sample)?, at)));
+        let (lowest, first) = (measured.clone().min()?.1, measured.next()?.1);
+        since(first, OBSERVED_SECONDS_MIN).max(since(lowest, REGROWN_SECONDS_MIN))
     }
 }
 
@@ -93,7 +110,10 @@ mod tests {
         let mut history = History::default();
         for (hour, (stored_bytes, used_bytes)) in (0..).zip(sizes) {
             history.expire(hour * HOUR);
-            history.record(Sample { seconds: hour * HOUR, stored_bytes, used_bytes }, (1_000 + hour) * HOUR);
+            history.record(
+                Sample { seconds: hour * HOUR, stored_bytes, used_bytes, index_bytes: None },
+                (1_000 + hour) * HOUR,
+            );
         }
         history
     }
@@ -130,5 +150,27 @@ mod tests {
             (history.resume(hour * HOUR) / HOUR, rate(&history))
         };
         assert_eq!([1_015, 3, 9_000].map(resumed), [(15, Some(24)), (10, Some(24)), (8_000, None)]);
+    }
+
+    #[test]
+    fn an_index_disk_grows_from_the_first_sample_that_has_it() {
+        let old = r#"{"unix_seconds":0,"samples":[{"seconds":0,"stored_bytes":0,"used_bytes":0}]}"#;
+        let mut history: History = serde_json::from_str(old).unwrap();
+        let rates = [10, 15, 16].map(|hour| {
+            history.record(
+                Sample { seconds: hour * HOUR, index_bytes: Some(900 + hour), ..Sample::default() },
+                0,
+            );
+            history.growth().unwrap().index_bytes_per_day
+        });
+        assert_eq!(rates, [None, None, Some(24)]);
+    }
+
+    #[test]
+    fn growth_shows_again_two_days_after_a_large_deletion() {
+        let after = |hours| {
+            rate(&history([(9_000, 27_000)].into_iter().chain((0..=hours).map(|hour| (hour, 3 * hour)))))
+        };
+        assert_eq!([47, 48].map(after), [Some(0), Some(24)]);
     }
 }

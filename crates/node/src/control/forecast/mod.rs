@@ -1,6 +1,7 @@
 //! When the store will be full. Every metadata node keeps a history of its own, since any may come to lead.
 
 mod history;
+mod tenants;
 mod tracker;
 mod watch;
 
@@ -9,65 +10,67 @@ pub(crate) use watch::SpaceWatch;
 pub(super) use watch::{ReplicaReply, ask_index_spaces};
 
 use super::status::Status;
-use esker_client::api::cluster::outlook::Forecast;
+use esker_client::api::cluster::outlook::{Forecast, IndexSpace};
 use history::Growth;
 
 /// Time enough to buy disks and to let data move. The shipped alert has the same threshold.
 const NOTICE_DAYS: u64 = 30;
 
-/// `replicated_bytes` fit as replicas. Small objects are never coded, so a store of them fills before its usable space says.
-fn forecast(growth: Growth, status: &Status, replicated_bytes: u64) -> Option<Forecast> {
-    let usable_bytes = status.redundancy.as_ref()?.usable_bytes;
-    let codable = status.erasure.as_ref().map_or(0, |erasure| {
-        erasure.codes.iter().map(|usage| usage.bytes).sum::<u64>() + erasure.backlog.uncoded_bytes
-    });
-    let percent = (u128::from(codable) * 100 / u128::from(growth.stored_bytes.max(1))).min(100);
-    // Each kind uses up its fraction of the same disks, so this is a harmonic mean.
-    let (coded, replicated) = (u128::from(usable_bytes), u128::from(replicated_bytes));
-    let mixed =
-        (coded * replicated).saturating_mul(100).checked_div(percent * replicated + (100 - percent) * coded);
-    let room_bytes = mixed.and_then(|bytes| bytes.try_into().ok()).unwrap_or(usable_bytes);
-    Some(Forecast {
+/// `room_bytes` more fit on the data disks.
+fn forecast(growth: Growth, status: &Status, room_bytes: u64) -> Forecast {
+    let data_days = room_bytes.checked_div(growth.bytes_per_day);
+    let index_days = status.nodes.iter().filter_map(|node| node.index_space?.full_in_days).min();
+    let index_days = index_days.filter(|days| data_days.is_none_or(|data_days| *days <= data_days));
+    // The alert divides the room by the growth.
+    let index_room = index_days.filter(|_| data_days.is_some()).map(|days| days * growth.bytes_per_day);
+    Forecast {
         growth_bytes_per_day: growth.bytes_per_day,
         observed_seconds: growth.observed_seconds,
-        room_bytes,
-        full_in_days: room_bytes.checked_div(growth.bytes_per_day),
-    })
+        room_bytes: index_room.unwrap_or(room_bytes),
+        full_in_days: index_days.or(data_days),
+        limited_by_index: index_days.is_some(),
+    }
 }
 
 pub(super) fn warning(status: &Status) -> Option<String> {
-    let is_near = |forecast: &Forecast| {
-        forecast.room_bytes > 0 && forecast.full_in_days.is_some_and(|days| days < NOTICE_DAYS)
-    };
-    let left = status.forecast.filter(is_near)?.time_left()?;
-    Some(format!("the store will be full in {left} at its recent growth: add disks, or delete data"))
+    let forecast = status.forecast.filter(|it| it.full_in_days.is_some_and(|days| days < NOTICE_DAYS))?;
+    let left = forecast.time_left()?;
+    if forecast.limited_by_index {
+        let is_first = |space: IndexSpace| !space.full && space.full_in_days == forecast.full_in_days;
+        let address = &status.nodes.iter().find(|node| node.index_space.is_some_and(is_first))?.address;
+        return Some(format!(
+            "index disk {address} will be full in {left} at its recent growth: enlarge it, or delete small objects and old versions"
+        ));
+    }
+    (forecast.room_bytes > 0)
+        .then(|| format!("the store will be full in {left} at its recent growth: add disks, or delete data"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::status::Redundancy;
-    use esker_client::api::cluster::erasure::{CodeUsage, Erasure};
+    use crate::control::status::Node;
 
     #[test]
-    fn a_store_fills_sooner_the_less_of_it_is_coded() {
-        let outlook = |bytes, bytes_per_day| {
-            let mut status = Status {
-                redundancy: Some(Redundancy { usable_bytes: 450, ..Redundancy::default() }),
-                erasure: Some(Erasure {
-                    codes: vec![CodeUsage { bytes, ..CodeUsage::default() }],
-                    ..Erasure::default()
-                }),
-                ..Status::default()
-            };
-            status.forecast =
-                forecast(Growth { bytes_per_day, observed_seconds: 0, stored_bytes: 80 }, &status, 225);
-            (status.forecast.unwrap().full_in_days, warning(&status).is_some())
+    fn the_forecast_ends_with_the_data_disks_or_the_first_index_disk() {
+        let check = |index_days, bytes_per_day, expected, subject| {
+            let index_space = Some(IndexSpace { full_in_days: index_days, ..IndexSpace::default() });
+            let nodes = vec![Node { address: "/ssd".to_owned(), index_space, ..Node::default() }];
+            let status = Status { nodes, ..Status::default() };
+            let found = forecast(
+                Growth { bytes_per_day, index_bytes_per_day: None, observed_seconds: 0 },
+                &status,
+                450,
+            );
+            assert_eq!((found.full_in_days, found.room_bytes), expected);
+            let text = warning(&Status { forecast: Some(found), ..status }).unwrap_or_default();
+            assert_eq!(text.split(" will be full").next(), Some(subject));
         };
-        assert_eq!(
-            [90, 40, 0].map(|coded| outlook(coded, 10)),
-            [(Some(45), false), (Some(30), false), (Some(22), true)]
-        );
-        assert_eq!(outlook(0, 0), (None, false));
+        check(None, 0, (None, 450), "");
+        check(Some(50), 15, (Some(30), 450), "");
+        check(Some(50), 20, (Some(22), 450), "the store");
+        check(Some(7), 10, (Some(7), 70), "index disk /ssd");
+        // Empty objects take room only in the index.
+        check(Some(7), 0, (Some(7), 450), "index disk /ssd");
     }
 }

@@ -35,13 +35,13 @@ impl Tracker {
         self.history.growth()
     }
 
-    /// Takes a sample if one is due. `sizes` measures the stored and the used bytes.
-    pub(super) async fn update(&mut self, sizes: impl Future<Output = Option<(u64, u64)>>) {
+    /// Takes a sample if one is due. `sizes` measures all of it but the time.
+    pub(super) async fn update(&mut self, sizes: impl Future<Output = Option<Sample>>) {
         let seconds = self.origin.1.saturating_add(self.origin.0.elapsed().as_secs());
         self.history.expire(seconds);
         if self.history.is_due(seconds)
-            && let Some((stored_bytes, used_bytes)) = sizes.await
-            && self.history.record(Sample { seconds, stored_bytes, used_bytes }, self.clock.now().seconds())
+            && let Some(sizes) = sizes.await
+            && self.history.record(Sample { seconds, ..sizes }, self.clock.now().seconds())
         {
             let (disk, path) = (self.disk.clone(), self.path.clone());
             let bytes = serde_json::to_vec(&self.history).expect("it has only numbers");
@@ -70,9 +70,10 @@ mod tests {
         write_atomically(&*disk, path, b"corrupt", Permissions::Default).unwrap();
         let load = || Tracker::load(disk.clone(), clock.clone(), path.to_owned());
         let mut tracker = load().await;
+        let sizes = |stored_bytes, used_bytes| Some(Sample { stored_bytes, used_bytes, ..Sample::default() });
         for hour in 0..=12_u64 {
             clock.jump_to(Timestamp::from_millis((hour % 5) << 40));
-            tracker.update(async { Some((hour, hour)) }).await;
+            tracker.update(async { sizes(hour, hour) }).await;
             tracker.update(async { panic!("no sample is due") }).await;
             tokio::time::advance(Duration::from_secs(3_600)).await;
         }
@@ -81,7 +82,7 @@ mod tests {
 
         disk.remove_file(path).unwrap();
         tokio::time::advance(Duration::from_secs(12 * 3_600)).await;
-        tracker.update(async { Some((12, 99)) }).await;
+        tracker.update(async { sizes(12, 99) }).await;
         assert_eq!(tracker.growth().unwrap().bytes_per_day, 12);
         assert_eq!(read_file(&*disk, path, FILE_BYTES_MAX).unwrap(), None);
     }

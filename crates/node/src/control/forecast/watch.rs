@@ -1,20 +1,20 @@
 //! Measures the store's growth and the space of index disks, and keeps their gauges current.
 
-use super::history::Growth;
+use super::history::{Growth, Sample};
 use super::tracker::{FILE, Tracker};
 use crate::control::index_disks::keeps_only_index;
 use crate::control::node::{Member, NodeControl};
-use crate::control::redundancy::room_for_replicas;
 use crate::control::status::{Group, Node, Status};
 use crate::forming::Peers;
 use crate::open_stores::World;
 use esker_client::api::cluster::outlook::{Forecast, IndexSpace};
 use esker_cluster::ClusterView;
+use esker_durability::room::Store;
 use esker_env::{Clock, Disk};
 use esker_metric::node_gauge;
 use esker_storage::FreeSpace;
 use esker_types::{GroupId, NodeId, NodeRole};
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -51,9 +51,9 @@ pub(in crate::control) struct ReplicaReply {
 
 /// What this node has measured.
 pub(crate) struct SpaceWatch {
-    disk: Arc<dyn Disk>,
+    pub(super) disk: Arc<dyn Disk>,
     clock: Arc<dyn Clock>,
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
     reserve: FreeSpace,
     growth: watch::Sender<Option<Growth>>,
 }
@@ -64,9 +64,9 @@ impl SpaceWatch {
         SpaceWatch { disk, clock, dir: dir.to_owned(), reserve, growth: watch::Sender::new(None) }
     }
 
-    pub(in crate::control) fn forecast(&self, view: &ClusterView, status: &Status) -> Option<Forecast> {
+    pub(in crate::control) fn forecast(&self, store: &Store, status: &Status) -> Option<Forecast> {
         let growth = (*self.growth.borrow())?;
-        super::forecast(growth, status, room_for_replicas(view, status))
+        Some(super::forecast(growth, status, store.room_bytes()))
     }
 
     /// The space of this node, which is `own`, if it keeps only the index.
@@ -85,7 +85,9 @@ impl SpaceWatch {
         let (capacity_bytes, free_bytes) = (space.total_bytes, space.available_bytes);
         let full = free_bytes < self.reserve.bytes(space);
         self.set(INDEX_USED, if full { 1.0 } else { 1.0 - free_bytes as f64 / capacity_bytes.max(1) as f64 });
-        Some(IndexSpace { capacity_bytes, free_bytes, full })
+        let daily_bytes = self.growth.borrow().and_then(|growth| growth.index_bytes_per_day).unwrap_or(0);
+        let full_in_days = free_bytes.saturating_sub(self.reserve.bytes(space)).checked_div(daily_bytes);
+        Some(IndexSpace { capacity_bytes, free_bytes, full, full_in_days })
     }
 
     /// Sets the gauges of the whole store.
@@ -130,9 +132,14 @@ async fn ask_space(peers: &dyn Peers, address: &str) -> Option<IndexSpace> {
 }
 
 impl NodeControl {
-    /// Samples the store's size while this node has the metadata role, until it is dropped.
+    /// Keeps measuring until it is dropped.
     pub(crate) async fn watch_space(self: Arc<Self>) {
         let Ok(member) = self.member() else { return };
+        join(self.watch_growth(member), self.watch_tenants(member)).await;
+    }
+
+    /// Samples the store's size while this node has the metadata role.
+    async fn watch_growth(&self, member: &Member) {
         let (watch, own) = (member.report.space(), self.founding.hello().node);
         let mut tracker = Tracker::load(watch.disk.clone(), watch.clock.clone(), watch.dir.join(FILE)).await;
         loop {
@@ -151,13 +158,18 @@ impl NodeControl {
     }
 }
 
-/// The size of all objects, and the space in use on the storage nodes.
-async fn sizes(member: &Member, view: &ClusterView, own: NodeId) -> Option<(u64, u64)> {
+/// The size of all objects, and the space in use.
+async fn sizes(member: &Member, view: &ClusterView, own: NodeId) -> Option<Sample> {
     view.present(own).filter(|record| record.info.roles.has(NodeRole::Metadata))?;
     let stored_bytes = crate::usage::total_bytes(member.report.metadata()).await?;
+    let index = member.report.space().index_space(view, own).await;
+    let index_bytes = index.map(|space| space.capacity_bytes.saturating_sub(space.free_bytes));
     let disks = member.report.nodes(view).into_iter().filter_map(|node| node.disk);
-    Some((
+    let used = disks.map(|disk| disk.capacity_bytes.saturating_sub(disk.free_bytes));
+    Some(Sample {
         stored_bytes,
-        disks.map(|disk| disk.capacity_bytes.saturating_sub(disk.free_bytes)).fold(0, u64::saturating_add),
-    ))
+        used_bytes: used.fold(0, u64::saturating_add),
+        index_bytes,
+        ..Sample::default()
+    })
 }

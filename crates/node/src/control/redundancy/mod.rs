@@ -6,7 +6,7 @@ mod space;
 
 pub(crate) use layout::host_majorities;
 pub(super) use layout::warnings;
-pub(super) use space::{pool_sharers, replicated_bytes, room_for_replicas};
+pub(super) use space::{pool_sharers, replicated_bytes};
 
 use super::erasure::stripe_margin;
 use super::status::{Disk, Group, Margin, Node, Redundancy, Status};

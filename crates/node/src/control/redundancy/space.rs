@@ -2,7 +2,7 @@
 
 use super::current_disk;
 use crate::control::sharing::share_space;
-use crate::control::status::Status;
+use crate::control::status::{ServerDisk, Status};
 use esker_cluster::ClusterView;
 use esker_types::NodeId;
 
@@ -10,26 +10,21 @@ use esker_types::NodeId;
 pub(super) fn usable_bytes(view: &ClusterView, status: &Status) -> u64 {
     match view.code().and_then(|code| view.stripe_topology(|_| false).shares(code).ok()) {
         Some(shares) => shares.capacity(|node| room_bytes(status, node)),
-        None => room_for_replicas(view, status),
+        None => replicated_bytes(view, |node| room_bytes(status, node)),
     }
-}
-
-/// The same for data that is not coded.
-pub(in crate::control) fn room_for_replicas(view: &ClusterView, status: &Status) -> u64 {
-    replicated_bytes(view, |node| room_bytes(status, node))
 }
 
 fn room_bytes(status: &Status, node: NodeId) -> Option<u64> {
     let id = node.to_string();
     let disk = current_disk(status.nodes.iter().find(|node| node.id == id)?)?;
-    Some(if disk.full || disk.retired { 0 } else { disk.free_bytes / pool_sharers(status, node) })
+    Some(if disk.full || disk.retired { 0 } else { disk.free_bytes / pool_sharers(&status.disks, node) })
 }
 
 /// How many data disks report a node's free space as theirs, itself included.
-pub(in crate::control) fn pool_sharers(status: &Status, node: NodeId) -> u64 {
+pub(in crate::control) fn pool_sharers(disks: &[ServerDisk], node: NodeId) -> u64 {
     let id = Some(node.to_string());
-    let Some(own) = status.disks.iter().find(|disk| disk.node == id) else { return 1 };
-    status.disks.iter().filter(|disk| !disk.is_index_disk && share_space(own, disk)).count().max(1) as u64
+    let Some(own) = disks.iter().find(|disk| disk.node == id) else { return 1 };
+    disks.iter().filter(|disk| !disk.is_index_disk && share_space(own, disk)).count().max(1) as u64
 }
 
 /// Replicas spread evenly over the placement groups, so the node with the least room for each of its groups fills up first.

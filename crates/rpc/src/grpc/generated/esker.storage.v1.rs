@@ -440,6 +440,18 @@ pub struct Usage {
     /// The part of the free bytes that uploads can't take.
     #[prost(uint64, tag = "10")]
     pub reserved_bytes: u64,
+    /// A disk has room, but takes no blobs because the blob index has none.
+    #[prost(bool, tag = "11")]
+    pub index_full: bool,
+    /// The log and rows of a data disk's replica of the index.
+    #[prost(uint64, tag = "12")]
+    pub index_bytes: u64,
+    /// How many other nodes report the same free space.
+    #[prost(uint64, tag = "13")]
+    pub other_sharers: u64,
+    /// The placement groups that it is in, or has left and not yet swept.
+    #[prost(uint64, tag = "14")]
+    pub groups: u64,
 }
 /// One disk of a node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

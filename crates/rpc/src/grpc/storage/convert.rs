@@ -5,7 +5,8 @@ use crate::grpc::proto::storage as proto;
 use crate::listing::{GroupFilter, ListOrder};
 use crate::shards::BlobDigest;
 use crate::storage::{
-    BlobInfo, BlobPage, DiskCondition, DiskState, DiskUsage, Scrubbed, StorageError, StorageUsage, Wholeness,
+    BlobInfo, BlobPage, DiskCondition, DiskState, DiskUsage, Scrubbed, StorageError, StorageUsage, Tenants,
+    Wholeness,
 };
 use bytes::Bytes;
 use esker_types::{BlobId, DataId, Fence, PlacementEpoch, PlacementGroup};
@@ -102,6 +103,7 @@ pub(super) fn read_page(page: &proto::Page) -> Option<BlobPage> {
 pub(super) fn usage(usage: StorageUsage) -> proto::Usage {
     let StorageUsage { capacity_bytes, free_bytes, blobs, live_bytes, dead_bytes, .. } = usage;
     let StorageUsage { reserved_bytes, scrubbed, disk, wholeness, disks, .. } = usage;
+    let Tenants { index_bytes, other_sharers, groups } = usage.tenants;
     proto::Usage {
         capacity_bytes,
         free_bytes,
@@ -113,6 +115,10 @@ pub(super) fn usage(usage: StorageUsage) -> proto::Usage {
         retired: disk == DiskState::Retired,
         lacking: wholeness == Wholeness::Lacking,
         disks: disks.into_iter().map(self::disk).collect(),
+        index_full: usage.is_index_full,
+        index_bytes,
+        other_sharers,
+        groups,
     }
 }
 
@@ -157,6 +163,12 @@ pub(super) fn read_usage(usage: proto::Usage) -> StorageUsage {
         disk: if usage.retired { DiskState::Retired } else { DiskState::Sound },
         wholeness: wholeness(usage.lacking),
         disks: usage.disks.into_iter().map(read_disk).collect(),
+        is_index_full: usage.index_full,
+        tenants: Tenants {
+            index_bytes: usage.index_bytes,
+            other_sharers: usage.other_sharers,
+            groups: usage.groups,
+        },
     }
 }
 
@@ -258,6 +270,8 @@ mod tests {
             disk: DiskState::Retired,
             wholeness: Wholeness::Lacking,
             disks: disks.collect(),
+            is_index_full: true,
+            tenants: Tenants { index_bytes: 3, other_sharers: 2, groups: 1 },
         };
         assert_eq!(read_usage(usage(sent.clone())), sent);
         assert_eq!(read_usage(usage(StorageUsage::default())), StorageUsage::default());

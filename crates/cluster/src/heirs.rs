@@ -1,0 +1,90 @@
+//! Sets room aside on the data disks that would take over the index from one that fails. Pure.
+
+use crate::background::NodeLiveness;
+use crate::view::ClusterView;
+use esker_rpc::index_disks::{server_of, superseded};
+use esker_types::{NodeId, NodeInfo, NodeRole, NodeState};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Updates what each node keeps free. A replica may become as large as the largest one, which includes those of failed disks.
+pub(crate) fn set_room_aside(view: &ClusterView, nodes: &mut BTreeMap<NodeId, NodeLiveness>) {
+    let index_bytes =
+        |signs: &NodeLiveness| signs.usage.as_ref().map_or(0, |usage| usage.tenants.index_bytes);
+    let largest = nodes.values().map(index_bytes).max().unwrap_or(0);
+    let superseded = superseded(view.nodes());
+    let mut servers = BTreeMap::<&str, Vec<(&NodeInfo, &mut NodeLiveness)>>::new();
+    for (node, signs) in nodes {
+        (signs.aside_bytes, signs.aside_later_bytes) = (0, 0);
+        if let Some(record) = view.node(*node)
+            && let Some(server) = server_of(&record.info.address)
+            && record.state == NodeState::Active
+            && !signs.is_down()
+            && !superseded.contains(node)
+        {
+            servers.entry(server).or_default().push((&record.info, signs));
+        }
+    }
+    // As many as voters may fail. Every server has them, since it may also take the place of another server.
+    let heirs = usize::from(view.settings().voters.get() / 2).max(1);
+    let holds = |info: &NodeInfo| info.roles.has(NodeRole::Metadata);
+    for mut disks in servers.into_values() {
+        // The order in which disks decide to take a replica (`node/src/replica/share.rs`).
+        disks.sort_by_key(|(info, signs)| (!holds(info), signs.is_full(), Reverse(info.weight)));
+        let holders = disks.partition_point(|(info, _)| holds(info));
+        for (place, (info, signs)) in disks.into_iter().enumerate().take(holders + 2 * heirs) {
+            // A holder may still be receiving rows. One that tells no size has an earlier release.
+            let lacking =
+                if holds(info) && index_bytes(signs) == 0 { 0 } else { largest - index_bytes(signs) };
+            signs.aside_later_bytes = lacking;
+            signs.aside_bytes = if place < holders + heirs { lacking } else { 0 };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_rpc::testing::sample;
+    use esker_rpc::{StorageUsage, Tenants};
+    use esker_types::NodeRoles;
+
+    /// The room, now and in promises, of disks with 1,000 bytes and replicas of these sizes.
+    fn rooms(replicas: [u64; 6], failed: Option<u64>) -> (Vec<u64>, Vec<u64>) {
+        let (mut records, mut nodes) = (Vec::new(), BTreeMap::new());
+        for (id, index_bytes) in (0..).zip(replicas) {
+            let (node, mut record) = sample::node(id, NodeState::Active, &format!("a:1/{id}"), "a");
+            if index_bytes == 0 {
+                record.info.roles = NodeRoles::new([NodeRole::Storage]).unwrap();
+            }
+            records.push((node, record));
+            let tenants = Tenants { index_bytes, ..Tenants::default() };
+            let usage = Some(StorageUsage {
+                capacity_bytes: 1000,
+                free_bytes: 1000 - index_bytes,
+                tenants,
+                ..StorageUsage::default()
+            });
+            nodes.insert(
+                node,
+                NodeLiveness { usage, disk_failed: failed == Some(id), ..NodeLiveness::default() },
+            );
+        }
+        set_room_aside(&ClusterView::new(sample::topology(records, [])), &mut nodes);
+        nodes
+            .into_values()
+            .map(|it| (it.room().unwrap().free_bytes, it.after_failures().room().unwrap().size_bytes))
+            .unzip()
+    }
+
+    #[test]
+    fn a_takeover_leaves_every_disk_the_room_that_was_promised() {
+        let (now, promised) = rooms([300, 300, 300, 0, 0, 0], None);
+        assert_eq!(now, [700, 700, 700, 700, 1000, 1000]);
+        assert_eq!(promised, [700, 700, 700, 700, 700, 1000]);
+        assert_eq!(rooms([300, 300, 300, 0, 0, 0], Some(0)).0, now);
+        for received in [100, 300] {
+            assert_eq!(rooms([300, 300, 300, received, 0, 0], Some(0)).0, promised);
+        }
+    }
+}
