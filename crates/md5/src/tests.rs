@@ -39,6 +39,27 @@ fn every_length_around_the_blocks() {
     }
 }
 
+/// The other tests don't reach this code on a processor with AVX-512.
+#[cfg(target_arch = "x86_64")]
+#[test]
+#[allow(unsafe_code, reason = "a function for a processor's feature can only be called so")]
+fn each_lane_of_avx2_agrees_with_a_body_alone() {
+    use super::{block, lanes};
+    if !std::arch::is_x86_feature_detected!("avx2") {
+        return;
+    }
+    let bytes: Vec<u8> = (0..251).cycle().take(1024).collect();
+    let inputs = std::array::from_fn(|lane| bytes[lane * 99..][..192].as_chunks().0);
+    let mut states = [block::INITIAL; lanes::LANES];
+    // SAFETY: the processor has AVX2.
+    unsafe { lanes::compress_avx2(&mut states, inputs) };
+    for (state, input) in states.into_iter().zip(inputs) {
+        let mut alone = block::INITIAL;
+        block::compress(&mut alone, input);
+        assert_eq!(state, alone);
+    }
+}
+
 /// Bodies, each as the pieces that it comes in.
 fn bodies() -> impl Strategy<Value = Vec<Vec<Vec<u8>>>> {
     let piece = prop_oneof![
