@@ -127,7 +127,7 @@ pub fn advice(has_others: bool) -> &'static str {
     match has_others {
         true => {
             "Check the disk. The node rebuilds the index by itself once the other voters answer and one has a sound index. If no \
-             other node votes, stop it and run `esker recover`, or `esker salvage` if its cluster has other nodes"
+             other node votes, stop it and run `esker recover`, or `esker salvage` if its cluster has other servers"
         }
         false => "Check the disk, then stop the node and run `esker recover` with its settings",
     }

@@ -20,6 +20,7 @@ mod restore;
 mod room;
 mod salvage;
 mod split;
+mod stopped;
 mod take;
 
 pub use accept_loss::AcceptLoss;
@@ -119,17 +120,6 @@ pub struct NodeSettings(pub Box<dyn FnOnce() -> Result<Settings, SettingsError>>
 impl NodeSettings {
     fn load(self) -> Result<Settings, SettingsError> {
         (self.0)()
-    }
-
-    /// For a command that works on the files of a single node.
-    fn load_one(self) -> Result<Settings, SettingsError> {
-        let settings = self.load()?;
-        if settings.disks.is_some() {
-            let what =
-                "this command works on one directory at a time: name it with --data-dir, and leave disk out";
-            return Err(SettingsError::Value { setting: "disk", what: what.to_owned() });
-        }
-        Ok(settings)
     }
 }
 

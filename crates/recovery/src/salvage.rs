@@ -1,12 +1,13 @@
-//! `esker salvage`: makes a backup of what one stopped node has, for a cluster that lost its majority for good.
+//! `esker salvage`: makes a backup of what one stopped server has, for a cluster that lost its majority for good.
 //!
 //! The survivors are not forced into a smaller majority. They stay as they are, and a new cluster is restored from what
 //! they had. So the operator sees what is missing before deciding, and a lost node that turns up can do no harm.
 
 use super::lineage::is_catalog_row;
 use super::location::Location;
-use super::recover::{Rebuilt, RecoveryReport};
+use super::recover::{Evidence, Rebuilt, RecoveryReport};
 use super::report::Report;
+use super::stopped::{StoppedNode, skip};
 use super::{BackupError, Host, NodeSettings, lease};
 use async_trait::async_trait;
 use clap::Args;
@@ -18,14 +19,14 @@ use esker_cli::FormatArgs;
 use esker_cli::format::bytes;
 use esker_metadata::RowBatches;
 use esker_node::backup_service::read_whole;
-use esker_node::open_stores::{self, Opened, Words};
+use esker_node::open_stores::{Opened, World};
 use esker_node::start_error::StartError;
 use esker_rpc::Storage;
-use esker_storage::{DataDir, IndexStart};
-use esker_types::{BlobId, ByteRange, ClusterId, GroupId, NodeRole};
+use esker_storage::NodeStore;
+use esker_types::{BlobId, ByteRange, ClusterId, GroupId};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -41,6 +42,9 @@ const HELP: &str = "\
 For a cluster that has lost most of its voters for good. Stop the surviving nodes, run this on each of them with its \
 settings and the same repository, and make a new cluster with `esker restore`. Use the repository of your regular \
 backups if you can: less has to be copied, and it may have data that no survivor has.
+
+With --disk and --index-disk, it saves all disks of the server that are left. If none has the index, their data is saved \
+without its names.
 
 For a node that stopped because its history contradicts the leader's, follow \"After restoring a machine\" in \
 docs/operations.md instead.
@@ -61,64 +65,79 @@ pub struct Salvage {
 
 impl Salvage {
     pub(crate) async fn run(self, node: NodeSettings, host: &Host) -> Result<String, BackupError> {
-        let (settings, world) = (node.load_one()?, &host.world);
+        let (settings, world, format) = (node.load()?, &host.world, self.output.format());
         // This may be the last chance to replace a damaged file.
         let repository = self.location.open(Check::Content, host).await?;
-        let path = &settings.data_dirs.system;
-        let empty = || BackupError::Usage(format!("there is no node's data in {}", path.display()));
-        if !DataDir::has_data(&*world.disk, path)? {
-            return Err(empty());
+        let nodes = StoppedNode::all(&settings, world)?;
+        let mut run = Run { repository: &repository, world, stores: Vec::new(), rebuilt: Vec::new() };
+        let (mut saved, mut corrupt) = (Vec::new(), Vec::new());
+        for node in &nodes {
+            match open_if_sound(node, &nodes, world) {
+                Ok(Some(opened)) => saved.push((node, run.copy(node, opened).await?)),
+                Ok(None) => corrupt.push(node),
+                Err(error) if settings.disks.is_some() => skip(node.dir.path(), &error),
+                Err(error) => return Err(error),
+            }
         }
-        let dir = open_stores::data_dir(&settings, world)?;
-        let cluster = dir.affiliation().cluster().ok_or_else(empty)?;
-        let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
-        let is_corrupt = world.engine.is_none()
-            && (esker_kv::is_aside(&dir.kv())? || esker_kv::find_corrupt_file(&dir.kv()).is_some());
-        let has_replica = settings.cluster.roles.has(NodeRole::Metadata)
-            && !esker_node::replica::is_absent(&*world.disk, path)?;
-        let opened = match is_corrupt && has_replica {
-            true => None,
-            false => match open_stores::roles(&settings, &words, world, &dir, &[]) {
-                Err(
-                    StartError::IndexDamaged { .. }
-                    | StartError::LogDamaged { .. }
-                    | StartError::LogGone { .. },
-                ) => None,
-                opened => Some(opened?),
-            },
+        if settings.disks.is_some() && corrupt.is_empty() && saved.iter().all(|(_, it)| it.backup.is_none()) {
+            corrupt.extend(saved.iter().map(|(node, _)| *node).find(|node| !node.has_replica));
+        }
+        // Last, so that a repair can give a name to the data of all other disks.
+        for node in corrupt {
+            saved.push((node, run.repair(node).await?));
+        }
+        run.close().await?;
+        let has_diverged = |node: &StoppedNode| {
+            matches!(esker_node::diverged::check(&*world.disk, &node.dir), Err(StartError::Diverged { .. }))
         };
-        let has_diverged =
-            matches!(esker_node::diverged::check(&*world.disk, &dir), Err(StartError::Diverged { .. }));
-        let (mut saved, format) = (Salvaged { has_diverged, ..Salvaged::default() }, self.output.format());
-        let Some(Opened { engine, wal, storage, .. }) = opened else {
-            let (mut shards, ends) = (repository.count_shards().await?, repository.coded_ends().await?);
-            let rebuilt = Rebuilt::make(&settings, world, &dir, BTreeMap::new(), ends).await?;
-            // Only now: the rebuild blocks the thread that would renew the lease.
-            lease::hold(&repository, Purpose::Backup, async |lease| {
-                lease.mark_salvage(cluster).await?;
-                if let Some(storage) = &rebuilt.storage {
-                    let (copied, own) = copy_blobs(&**storage, &repository).await?;
-                    (saved.data, shards) = (Some(copied), shards + own);
-                }
-                let read = |group| {
-                    Ok((rebuilt.last[&group], esker_metadata::export_rows(rebuilt.seeds[&group].rows()?)))
-                };
-                let has_losses = saved.recovery.insert(rebuilt.report()).has_losses;
-                let extent = if has_losses { Extent::Repaired { shards } } else { Extent::Whole };
-                saved.backup = Some(
-                    copy_index(rebuilt.seeds.keys().copied().collect(), read, extent, cluster, lease).await?,
-                );
-                Ok::<_, BackupError>(())
-            })
-            .await?;
-            rebuilt.discard(world).await?;
-            return Ok(saved.report().output(format));
+        let next = if nodes.iter().any(has_diverged) { NEXT_IF_DIVERGED } else { NEXT };
+        let (text, document) = match &saved[..] {
+            [] => return Err(BackupError::Refused("none of the disks can be read".to_owned())),
+            [(_, only)] if settings.disks.is_none() => only.describe(),
+            disks => describe_disks(disks),
         };
-        lease::hold(&repository, Purpose::Backup, async |lease| {
+        Ok(esker_cli::Report::indented(text + next, &document).output(format))
+    }
+}
+
+/// None if the node's index or log is corrupt.
+fn open_if_sound(
+    node: &StoppedNode,
+    server: &[StoppedNode],
+    world: &World,
+) -> Result<Option<Opened>, BackupError> {
+    let store = node.dir.kv();
+    let is_corrupt = world.engine.is_none()
+        && (esker_kv::is_aside(&store)? || esker_kv::find_corrupt_file(&store).is_some());
+    if is_corrupt && node.has_replica {
+        return Ok(None);
+    }
+    match node.open(server, world) {
+        Err(StartError::IndexDamaged { .. } | StartError::LogDamaged { .. } | StartError::LogGone { .. }) => {
+            Ok(None)
+        }
+        opened => Ok(Some(opened?)),
+    }
+}
+
+/// A salvage under way. The blobs of the nodes that it has saved stay open for later repairs.
+struct Run<'a> {
+    repository: &'a Repository,
+    world: &'a World,
+    stores: Vec<Arc<NodeStore>>,
+    rebuilt: Vec<Rebuilt>,
+}
+
+impl Run<'_> {
+    async fn copy(&mut self, node: &StoppedNode, opened: Opened) -> Result<Salvaged, BackupError> {
+        let Opened { engine, wal, storage, .. } = opened;
+        let (repository, cluster, mut saved) =
+            (self.repository, node.dir.identity().cluster, Salvaged::default());
+        self.stores.extend(storage.clone());
+        lease::hold(repository, Purpose::Backup, async |lease| {
             lease.mark_salvage(cluster).await?;
             if let Some(storage) = storage {
-                saved.data = Some(copy_blobs(&*storage, &repository).await?.0);
-                storage.close().await?;
+                saved.data = Some(copy_blobs(&*storage, repository).await?.0);
             }
             if let Some((engine, wal)) = engine.zip(wal) {
                 let groups = wal.groups().into_iter().map(GroupId).chain([GroupId::DIRECTORY]).collect();
@@ -133,10 +152,61 @@ impl Salvage {
                     }
                 }
             }
-            Ok(saved.report().output(format))
+            Ok(saved)
         })
         .await
     }
+
+    async fn repair(&mut self, node: &StoppedNode) -> Result<Salvaged, BackupError> {
+        let (repository, cluster, mut saved) =
+            (self.repository, node.dir.identity().cluster, Salvaged::default());
+        let (mut shards, coded_ends) = (repository.count_shards().await?, repository.coded_ends().await?);
+        let repaired = self.rebuilt.iter().filter_map(|rebuilt| rebuilt.storage.as_ref());
+        let siblings = self.stores.iter().chain(repaired).cloned().collect();
+        let rebuilt =
+            Rebuilt::make(node, self.world, Evidence { names: BTreeMap::new(), coded_ends, siblings })
+                .await?;
+        // Only now: the rebuild blocks the thread that would renew the lease.
+        lease::hold(repository, Purpose::Backup, async |lease| {
+            lease.mark_salvage(cluster).await?;
+            if let Some(storage) = &rebuilt.storage {
+                let (copied, own) = copy_blobs(&**storage, repository).await?;
+                (saved.data, shards) = (Some(copied), shards + own);
+            }
+            let read = |group| {
+                Ok((rebuilt.last[&group], esker_metadata::export_rows(rebuilt.seeds[&group].rows()?)))
+            };
+            let has_losses = saved.recovery.insert(rebuilt.report()).has_losses;
+            let extent = if has_losses { Extent::Repaired { shards } } else { Extent::Whole };
+            saved.backup = Some(
+                copy_index(rebuilt.seeds.keys().copied().collect(), read, extent, cluster, lease).await?,
+            );
+            Ok::<_, BackupError>(())
+        })
+        .await?;
+        self.rebuilt.push(rebuilt);
+        Ok(saved)
+    }
+
+    async fn close(self) -> Result<(), BackupError> {
+        for rebuilt in self.rebuilt {
+            rebuilt.discard(self.world).await?;
+        }
+        for storage in self.stores {
+            storage.close().await?;
+        }
+        Ok(())
+    }
+}
+
+fn describe_disks(disks: &[(&StoppedNode, Salvaged)]) -> (String, Value) {
+    let describe = |(node, saved): &(&StoppedNode, Salvaged)| {
+        let (path, (text, mut document)) = (node.dir.path().display(), saved.describe());
+        document["path"] = path.to_string().into();
+        (format!("{path}:\n{text}"), document)
+    };
+    let (text, documents): (String, Vec<Value>) = disks.iter().map(describe).unzip();
+    (text, json!({ "disks": documents }))
 }
 
 /// What was saved. A node has only the parts of its roles.
@@ -146,12 +216,11 @@ struct Salvaged {
     /// What rebuilding a corrupt index found.
     recovery: Option<RecoveryReport>,
     backup: Option<Report>,
-    has_diverged: bool,
 }
 
 impl Salvaged {
-    fn report(&self) -> esker_cli::Report {
-        let Salvaged { data, recovery, backup, has_diverged } = self;
+    fn describe(&self) -> (String, Value) {
+        let Salvaged { data, recovery, backup } = self;
         let mut text = String::new();
         text.extend(data.iter().map(|data| {
             format!("Copied {} of this node's {} of data.\n", bytes(data.new_bytes), bytes(data.bytes))
@@ -159,10 +228,7 @@ impl Salvaged {
         text.extend(recovery.iter().map(ToString::to_string));
         text.extend(backup.iter().map(ToString::to_string));
         let data = data.as_ref().map(|data| json!({ "bytes": data.bytes, "new_bytes": data.new_bytes }));
-        esker_cli::Report::indented(
-            text + if *has_diverged { NEXT_IF_DIVERGED } else { NEXT },
-            &json!({ "data": data, "recovery": recovery, "backup": backup }),
-        )
+        (text, json!({ "data": data, "recovery": recovery, "backup": backup }))
     }
 }
 

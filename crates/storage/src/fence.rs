@@ -86,6 +86,10 @@ impl FenceFile {
         Ok(FenceFile { path, durable: Mutex::new(table), failed: OnceLock::new() })
     }
 
+    pub(crate) fn table(&self) -> FenceTable {
+        lock(&self.durable).clone()
+    }
+
     /// Makes states durable. Blocks on the disk. After an error they may be durable or not.
     fn persist(&self, disk: &dyn Disk, fences: &[Fence]) -> DiskResult<()> {
         let mut durable = lock(&self.durable);

@@ -41,6 +41,12 @@ pub fn are_lost(disk: &dyn Disk, dir: &DataDir) -> DiskResult<bool> {
     Ok(disk.metadata(&flag(dir))?.is_some())
 }
 
+/// The fences that a stopped node has acknowledged; none if they are lost.
+pub fn read(disk: &dyn Disk, dir: &DataDir) -> Result<Option<FenceTable>, OpenError> {
+    let file = FenceFile::load(disk, FenceFile::path(dir))?;
+    Ok((!are_lost(disk, dir)?).then(|| file.table()))
+}
+
 /// Records that the file again has every fence that the node can have acknowledged.
 pub fn mark_derived(disk: &dyn Disk, dir: &DataDir) -> DiskResult<()> {
     disk.remove_file(&flag(dir))?;

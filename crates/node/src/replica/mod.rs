@@ -52,6 +52,14 @@ pub(crate) fn departure(disk: &dyn Disk, dir: &Path) -> Result<Option<Departure>
     bytes.map(|bytes| Departure::from_bytes(&bytes).ok_or_else(corrupt)).transpose()
 }
 
+/// Releases a disk from its promises, which mean nothing in the new history that a recovery begins.
+pub fn forget_departure(disk: &dyn Disk, dir: &Path) -> DiskResult<()> {
+    if disk.metadata(&dir.join(DEPARTURE))?.is_some() {
+        disk.remove_file(&dir.join(DEPARTURE))?;
+    }
+    disk.sync_dir(dir)
+}
+
 /// Empties a directory, which may be a mount point.
 pub(crate) fn empty_dir(disk: &dyn Disk, dir: &Path) -> DiskResult<()> {
     for entry in disk.list(dir)? {

@@ -1,26 +1,28 @@
 //! `esker recover`: gives a lone node whose index or log is corrupt a new one, made of all that can still be read.
 
+mod data_disks;
 mod rebuild;
 mod report;
 mod swap;
 
-pub(super) use rebuild::{Rebuilt, join_groups};
+pub(super) use rebuild::{Evidence, Rebuilt, join_groups};
 pub(super) use report::{RecoveryReport, line};
 
+use super::stopped::StoppedNode;
 use super::{BackupError, NodeSettings, check_owner};
 use clap::Args;
 use esker_cli::{Format, FormatArgs, Report, terminal};
 use esker_node::address_book::AddressBook;
-use esker_node::open_stores::{self, World};
+use esker_node::open_stores::World;
 use esker_node::start_error::StartError;
 use esker_node::unfinished::is_half_recovered;
-use esker_storage::DataDir;
 use esker_types::{BucketId, BucketName, FormatLevel};
 use serde_json::json;
 use std::path::Path;
 
 const HELP: &str = "\
-For a stopped node that is not part of a cluster. It takes the same settings as `esker server`. It builds a new index from \
+For a stopped server that is not part of a cluster, and has its index on one disk. It takes the same settings as \
+`esker server`. It builds a new index from \
 every row that can still be read and from the log, and reports what is lost. If anything is, it changes nothing until you \
 pass --accept-data-loss. The old files are kept. It needs free space for a second copy of the index (the directory kv).
 
@@ -31,7 +33,14 @@ Examples:
   esker recover --config /etc/esker/esker.toml --accept-data-loss";
 
 const IN_CLUSTER: &str = "this node is part of a cluster. If other nodes vote, start it: it rebuilds its index from them. If \
-     none does, or none has a sound index, `esker salvage` saves what is left for a new cluster";
+     none does, or none has a sound index, `esker salvage` saves what is left for a new cluster. If it is the only index disk of \
+     a store, give all disks, with --index-disk and --disk";
+
+const NO_HOLDER: &str = "there is only data here: other disks or nodes have the index. If all of those are lost, restore a backup, \
+     or run `esker salvage` with all --disk, which saves the data without its names";
+
+const SEVERAL_HOLDERS: &str = "several disks have the index. Start the server: it rebuilds a corrupt copy from the others. If none \
+     is sound, `esker salvage` saves what is left for a new store";
 
 #[derive(Args)]
 #[command(after_help = HELP)]
@@ -60,28 +69,43 @@ fn parse_name(text: &str) -> Result<(BucketId, BucketName), String> {
 impl Recover {
     pub(crate) async fn run(self, node: NodeSettings) -> Result<String, BackupError> {
         esker_env::write_privately();
-        let (settings, world) = (node.load_one()?, World::real());
-        let (disk, path, format) = (&*world.disk, &settings.data_dirs.system, self.output.format());
-        if !DataDir::has_data(disk, path)? {
-            return Err(BackupError::Usage(format!("there is no node's data in {}", path.display())));
-        }
-        check_owner(path, "recover")?;
-        let dir = open_stores::data_dir(&settings, &world)?;
+        let (server, world) = (node.load()?, World::real());
+        let (disk, format, has_disks) = (&*world.disk, self.output.format(), server.disks.is_some());
+        let paths = server
+            .disks
+            .as_ref()
+            .map_or(std::slice::from_ref(&server.data_dirs.system), |disks| &disks.paths[..]);
+        paths.iter().try_for_each(|path| check_owner(path, "recover"))?;
+        let nodes = StoppedNode::all(&server, &world)?;
+        let holder = only_holder(&nodes)?;
+        let (StoppedNode { settings, dir, .. }, path) = (holder, holder.dir.path());
         if is_half_recovered(disk, path)? {
             return Ok(result(path, None, Some(&swap::finish(&world, path)?)).output(format));
         }
         let others = AddressBook::open(world.disk.clone(), path, settings.cluster.seeds());
-        if !others.map_err(StartError::from)?.all().is_empty() {
+        if !has_disks && !others.map_err(StartError::from)?.all().is_empty() {
             return Err(BackupError::Refused(IN_CLUSTER.to_owned()));
         }
-        let mut rebuilt =
-            Rebuilt::make(&settings, &world, &dir, self.name_bucket.iter().cloned().collect(), Vec::new())
-                .await?;
+        let mut siblings = Vec::new();
+        for node in nodes.iter().filter(|node| !node.has_replica) {
+            siblings.extend(node.open(&nodes, &world)?.storage);
+        }
+        let evidence = Evidence {
+            names: self.name_bucket.iter().cloned().collect(),
+            coded_ends: Vec::new(),
+            siblings: siblings.clone(),
+        };
+        let mut rebuilt = Rebuilt::make(holder, &world, evidence).await?;
+        for storage in siblings {
+            storage.close().await?;
+        }
         rebuilt.join_alone(dir.node())?;
         let report = rebuilt.report();
         let unused = self.name_bucket.iter().find(|(id, name)| !rebuilt.has_named(*id, name));
-        let refusal = if rebuilt.recovery.replicas > 1 || rebuilt.may_have_shards_elsewhere()? {
+        let refusal = if rebuilt.recovery.replicas > 1 || !has_disks && rebuilt.may_have_shards_elsewhere()? {
             Some(IN_CLUSTER.to_owned())
+        } else if has_disks && let Some(why) = data_disks::refusal(&rebuilt, &nodes, disk)? {
+            Some(why)
         } else if let Some((id, name)) = unused {
             Some(format!("nothing was changed: bucket {} has not lost its name, or {name} is taken", id.0))
         } else if report.has_losses && !self.accept_data_loss {
@@ -100,12 +124,20 @@ impl Recover {
             rebuilt.discard(&world).await?;
             return Err(BackupError::Refused(refusal));
         }
-        let address = settings.cluster.endpoint.as_ref().map(|endpoint| endpoint.address.clone());
         // First, so that an older release never meets what it can't read.
         dir.mark_level(disk, FormatLevel::NEWEST)?;
-        let folder = rebuilt.install(&world, &dir, address.unwrap_or_default()).await?;
+        let folder = rebuilt.install(&world, dir, settings.cluster.address()).await?;
+        nodes.iter().try_for_each(|node| esker_node::replica::forget_departure(disk, node.dir.path()))?;
         swap::begin(disk, &folder, &report.to_string())?;
         Ok(result(path, Some(&report), Some(&swap::finish(&world, path)?)).output(format))
+    }
+}
+
+fn only_holder(nodes: &[StoppedNode]) -> Result<&StoppedNode, BackupError> {
+    match nodes.iter().filter(|node| node.has_replica).collect::<Vec<_>>()[..] {
+        [holder] => Ok(holder),
+        [] => Err(BackupError::Usage(NO_HOLDER.to_owned())),
+        _ => Err(BackupError::Refused(SEVERAL_HOLDERS.to_owned())),
     }
 }
 

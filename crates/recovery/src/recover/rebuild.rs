@@ -3,6 +3,7 @@
 use super::report::RecoveryReport;
 use super::swap::{BUILDING, NEW};
 use crate::BackupError;
+use crate::stopped::StoppedNode;
 use esker_erasure::Trailer;
 use esker_gateway::{BUCKET_SETTINGS, POLICY_SETTING, closed_policy};
 use esker_index::command::{CommandBody, RaiseLevel, SetClusterSettings};
@@ -16,7 +17,6 @@ use esker_kv::{Engine, EngineKind, KvError, Options};
 use esker_metadata::{Layout, Recovery, Remains, Seed};
 use esker_node::backup_service::read_whole;
 use esker_node::open_stores::{self, Words, World};
-use esker_node::settings::Settings;
 use esker_node::start_error::StartError;
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, IndexStart, NodeStore};
@@ -46,35 +46,39 @@ pub(crate) struct Rebuilt {
     folder: PathBuf,
 }
 
+/// What is known beside the node's own files.
+pub(crate) struct Evidence {
+    /// For buckets that have lost their names.
+    pub(crate) names: BTreeMap<BucketId, BucketName>,
+    /// Those of [`Remains`].
+    pub(crate) coded_ends: Vec<(BlobId, u64)>,
+    /// The blobs of the server's disks that are open already.
+    pub(crate) siblings: Vec<Arc<NodeStore>>,
+}
+
 impl Rebuilt {
-    /// `names` are for buckets that have lost theirs. `coded_ends` are those of [`Remains`].
+    /// A node without a replica only lends its room: the index is then made of the evidence alone.
     pub(crate) async fn make(
-        settings: &Settings,
+        node: &StoppedNode,
         world: &World,
-        dir: &Arc<DataDir>,
-        names: BTreeMap<BucketId, BucketName>,
-        coded_ends: Vec<(BlobId, u64)>,
+        evidence: Evidence,
     ) -> Result<Rebuilt, BackupError> {
+        let StoppedNode { settings, dir, has_replica } = node;
         if settings.engine != EngineKind::Fjall || esker_kv::made_by(&dir.kv())? == Some(EngineKind::Sled) {
             return Err(BackupError::Refused(
                 "only an index of the engine fjall can be recovered".to_owned(),
             ));
         }
-        if esker_node::replica::is_absent(&*world.disk, dir.path())? {
-            let path = dir.path().display();
-            return Err(BackupError::Usage(format!("{path} holds only data: other disks have the index")));
-        }
-        if !settings.cluster.roles.has(NodeRole::Metadata) || !dir.is_formed(&*world.disk)? {
+        if *has_replica && !dir.is_formed(&*world.disk)? {
             return Err(BackupError::Usage(format!("{} has never had an index", dir.path().display())));
         }
         let folder = dir.path().join(BUILDING);
         if world.disk.metadata(&folder)?.is_some() {
             world.disk.remove_dir_all(&folder)?;
         }
-        let (settings, world, dir, runtime) =
-            (settings.clone(), world.clone(), dir.clone(), Handle::current());
+        let (node, world, runtime) = (node.clone(), world.clone(), Handle::current());
         let build = move || {
-            let built = Rebuilt::build(&settings, &world, &dir, names, &coded_ends, folder.clone(), &runtime);
+            let built = Rebuilt::build(&node, &world, &evidence, folder.clone(), &runtime);
             // It may have failed because the disk is full. The error that says so matters more than this one.
             built.inspect_err(|_| drop(world.disk.remove_dir_all(&folder)))
         };
@@ -82,28 +86,37 @@ impl Rebuilt {
     }
 
     fn build(
-        settings: &Settings,
+        node: &StoppedNode,
         world: &World,
-        dir: &Arc<DataDir>,
-        names: BTreeMap<BucketId, BucketName>,
-        coded_ends: &[(BlobId, u64)],
+        evidence: &Evidence,
         folder: PathBuf,
         runtime: &Handle,
     ) -> Result<Rebuilt, BackupError> {
-        // An index that was put aside has more than the one that was to replace it.
-        let store = if esker_kv::is_aside(&dir.kv())? { esker_kv::aside(&dir.kv()) } else { dir.kv() };
+        let (StoppedNode { settings, dir, .. }, Evidence { names, coded_ends, siblings }) = (node, evidence);
+        let store = match node.has_replica {
+            // An index that was put aside has more than the one that was to replace it.
+            true if esker_kv::is_aside(&dir.kv())? => esker_kv::aside(&dir.kv()),
+            true => dir.kv(),
+            false => folder.join("empty"),
+        };
         world.disk.create_dir_all(&store)?;
         let engine = esker_kv::open(EngineKind::Fjall, &folder.join(NEW).join("kv"), &Options::default())?;
         let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
-        let storage = match settings.cluster.roles.has(NodeRole::Storage) {
+        let storage = match node.has_replica && settings.cluster.roles.has(NodeRole::Storage) {
             true => Some(Arc::new(open_stores::disks(settings, &words, world, dir, &engine)?)),
             false => None,
         };
-        let wal = old_log(world, dir)?;
+        let wal = if node.has_replica { old_log(world, dir)? } else { None };
         let layout = Layout::survey(&store, wal.as_ref())?;
-        let further = &layout.further;
+        let all_blobs = || union(storage.iter().chain(siblings).map(|storage| blobs_of(storage, runtime)));
+        let mut further = layout.further.clone();
+        if wal.is_none() && !siblings.is_empty() {
+            // Its blobs may be all that is left of a group.
+            all_blobs().try_for_each(|blob| blob.map(|(blob, _)| _ = further.insert(blob.data.group())))?;
+            further.remove(&GroupId::DIRECTORY);
+        }
         let trailer = |shard, length| runtime.block_on(blob_of_shard(storage.as_ref()?, shard, length));
-        let mut rules = rules(dir.level(), names);
+        let mut rules = rules(dir.level(), names.clone());
         let (mut seeds, mut last, mut findings) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         let mut recovery = Recovery::default();
         for group in [GroupId::DIRECTORY].into_iter().chain(further.iter().copied()) {
@@ -116,9 +129,8 @@ impl Rebuilt {
                 }
                 Ok::<_, RowsError>(commands)
             };
-            let blobs = storage.iter().flat_map(|storage| blobs_of(storage, runtime));
             let mut blobs =
-                blobs.filter(|blob| blob.as_ref().map_or(true, |(blob, _)| blob.data.group() == group));
+                all_blobs().filter(|blob| blob.as_ref().map_or(true, |(blob, _)| blob.data.group() == group));
             let remains = Remains {
                 store: &store,
                 layout: &layout,
@@ -174,10 +186,13 @@ impl Rebuilt {
         self.findings.contains(&Finding::BucketName { id, name: name.clone() })
     }
 
+    pub(super) fn has_nameless_shards(&self) -> bool {
+        self.findings.iter().any(|finding| matches!(finding, Finding::Shards { .. }))
+    }
+
     /// Whether other nodes may have shards, which the orphan sweep would delete if the new index lacks their rows (erasure 29).
     pub(super) fn may_have_shards_elsewhere(&self) -> Result<bool, BackupError> {
-        let has_nameless = self.findings.iter().any(|finding| matches!(finding, Finding::Shards { .. }));
-        self.seeds.values().try_fold(has_nameless, |may_have, seed| {
+        self.seeds.values().try_fold(self.has_nameless_shards(), |may_have, seed| {
             Ok(may_have || may_be_coded(&seed.rows()?).map_err(io::Error::other)?)
         })
     }
@@ -289,6 +304,19 @@ fn blobs_of<'a>(
         })
     });
     pages.flatten()
+}
+
+/// Merges sorted lists, so that a blob counts once however many replicas it has.
+fn union<L: Iterator<Item = io::Result<(BlobId, u64)>>>(
+    lists: impl Iterator<Item = L>,
+) -> impl Iterator<Item = L::Item> {
+    let mut lists: Vec<_> = lists.map(Iterator::peekable).collect();
+    // An error has no name, and so comes first.
+    let name = |item: &io::Result<(BlobId, u64)>| item.as_ref().ok().map(|(blob, _)| *blob);
+    std::iter::from_fn(move || {
+        let first = lists.iter_mut().filter_map(|list| list.peek().map(name)).min()?;
+        lists.iter_mut().filter_map(|list| list.next_if(|item| name(item) == first)).reduce(|one, _| one)
+    })
 }
 
 fn rules(level: FormatLevel, names: BTreeMap<BucketId, BucketName>) -> Rules {
