@@ -21,6 +21,7 @@ pub struct Options {
     disks: usize,
     /// How many `--disk`s each process has, instead of a data directory.
     node_disks: usize,
+    index_disks: usize,
     /// None: the one under test.
     binary: Option<PathBuf>,
 }
@@ -39,6 +40,7 @@ impl Options {
             env,
             disks: 0,
             node_disks: 0,
+            index_disks: 0,
             binary: None,
         }
     }
@@ -76,6 +78,11 @@ impl Options {
     /// Each process has so many `--disk`s, each with a node of its own; see [`Node::disk`].
     pub fn node_per_disk(self, node_disks: usize) -> Options {
         Options { node_disks, ..self }
+    }
+
+    /// Each process also has so many `--index-disk`s, which are numbered after its other disks.
+    pub fn index_disks(self, index_disks: usize) -> Options {
+        Options { index_disks, ..self }
     }
 
     /// The nodes' zones, in turn.
@@ -117,6 +124,7 @@ impl Options {
             node.add_args(&["--data-dir".to_owned(), node.disk_dir(disk).display().to_string()]);
         }
         node.set_disks(self.node_disks);
+        node.set_index_disks(self.index_disks);
         node.add_args(&self.args);
         if let Some(binary) = &self.binary {
             node.set_binary(binary);

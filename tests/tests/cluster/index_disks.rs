@@ -3,13 +3,16 @@
 use super::disks::await_answering;
 use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Node, Options, PATIENCE};
+use e2e::digest::sha256_hex;
+use e2e::index_files::{corrupt_table, rotate_journal};
 use e2e::program::{esker_aws, run};
 use e2e::server::scratch_dir;
 use e2e::wait::eventually;
-use e2e::{http, payload};
+use e2e::{contents, http, payload, sdk};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::SystemTime;
 
 /// Kept in the index, replicated, and coded.
@@ -18,8 +21,8 @@ const SIZES: [usize; 3] = [1_000, 40_000, 600_000];
 type Versions = Vec<(String, Vec<u8>)>;
 
 fn server(data_disks: usize, index_disks: usize) -> Cluster {
-    let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(data_disks));
-    cluster.node_mut(0).set_index_disks(index_disks);
+    let mut cluster =
+        Cluster::stopped_alone(Options::nodes(0).node_per_disk(data_disks).index_disks(index_disks));
     cluster.node_mut(0).start();
     cluster.await_healthy();
     cluster
@@ -103,6 +106,40 @@ fn destroy(node: &Node, disk: usize) {
     .expect("it is");
 }
 
+/// Repeats an operator's command until it is accepted.
+#[track_caller]
+fn insist(cluster: &Cluster, args: &[&str]) {
+    let accepted = eventually(&args.join(" "), PATIENCE, || {
+        let done = cluster.admin(0, args);
+        if done.code == Some(0) { Ok(()) } else { Err(done.stderr) }
+    });
+    accepted.expect("it is accepted");
+}
+
+#[track_caller]
+fn stop(cluster: &mut Cluster) {
+    assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
+}
+
+#[track_caller]
+fn start(cluster: &mut Cluster) {
+    cluster.node_mut(0).start();
+    cluster.await_healthy();
+}
+
+/// Drains and removes a disk, and awaits that the data disks have recorded that.
+fn remove(cluster: &Cluster, disk: usize, data_disks: usize) {
+    let node = cluster.node(0);
+    insist(cluster, &["disk", "drain", &node.disk_address(disk)]);
+    insist(cluster, &["node", "remove", &node.disk_address(disk)]);
+    await_reindexed(cluster, &Vec::from_iter(1..=data_disks), disk);
+    let forgotten = eventually("the node is forgotten", PATIENCE, || {
+        let mut lists = (1..=data_disks).flat_map(|at| fs::read_to_string(node.disk(at).join("known-disks")));
+        lists.find(|list| list.contains(&format!(" {}\n", node.disk(disk).display()))).map_or(Ok(()), Err)
+    });
+    forgotten.expect("it is");
+}
+
 async fn survives(index_disk: usize, data_disks: [usize; 2]) {
     let cluster = server(6, 3);
     let (node, bucket) = (cluster.node(0), Bucket::create(cluster.node(0), State::Enabled).await);
@@ -122,11 +159,7 @@ async fn survives(index_disk: usize, data_disks: [usize; 2]) {
     cluster.await_served(&bucket.name).await;
     assert_readable(&bucket, &versions).await;
 
-    let replaced = eventually("the index disk is replaced", PATIENCE, || {
-        let done = cluster.admin(0, &["disk", "replace", &node.disk_address(index_disk)]);
-        if done.code == Some(0) { Ok(()) } else { Err(done.stderr) }
-    });
-    replaced.expect("it is");
+    insist(&cluster, &["disk", "replace", &node.disk_address(index_disk)]);
     assert_eq!(await_holders(&cluster, 3), [7, 8, 9]);
 }
 
@@ -240,12 +273,7 @@ async fn small_puts_touch_only_the_holders_of_the_index_however_many_disks_there
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "only with --long: every_version_outlives_an_index_disk_and_two_data_disks loses one on a lone server"]
 async fn three_servers_with_one_index_disk_each_serve_all_data_disks_without_one_of_them() {
-    let mut cluster = Cluster::stopped(Options::nodes(3).node_per_disk(2)).expect("a cluster");
-    for index in 0..3 {
-        cluster.node_mut(index).set_index_disks(1);
-        cluster.node_mut(index).start();
-    }
-    cluster.await_healthy();
+    let mut cluster = Cluster::start(Options::nodes(3).node_per_disk(2).index_disks(1));
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
     let mut versions = write(&bucket).await;
     destroy(cluster.node(0), 3);
@@ -279,4 +307,158 @@ async fn a_backup_is_restored_to_a_server_with_index_disks() {
     assert_eq!(await_holders(&cluster, 2), [4, 5]);
     cluster.await_healthy();
     assert_readable(&bucket, &versions).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the index moves back as it moves at an adoption"]
+async fn the_index_returns_to_the_data_disks_and_a_removed_index_disk_gets_no_blob_index() {
+    let mut cluster = server(4, 3);
+    cluster.set_groups(2);
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    let mut versions = write(&bucket).await;
+    remove(&cluster, 7, 4);
+    stop(&mut cluster);
+    cluster.node_mut(0).start();
+    cluster.node(0).await_line("d7 was given up", PATIENCE);
+    await_reindexed(&cluster, &[1, 2, 3, 4], 7);
+    assert!(files(&cluster.node(0).disk(7).join("blob-indexes")).is_empty(), "{}", cluster.node(0).logs());
+
+    for disk in [6, 5] {
+        remove(&cluster, disk, 4);
+        cluster.await_served(&bucket.name).await;
+        versions.extend(write(&bucket).await);
+    }
+    cluster.node_mut(0).kill9();
+    cluster.node_mut(0).set_index_disks(0);
+    start(&mut cluster);
+    await_holders(&cluster, 3);
+    assert_readable(&bucket, &versions).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: it waits for a server to be given up"]
+async fn the_index_disk_of_a_dead_server_is_reported_and_loses_its_vote() {
+    let options = Options::nodes(4).node_per_disk(1).index_disks(1).erasure("off");
+    let mut cluster = Cluster::start(options.args(&["--voters", "3", "--lost-after", "10s"]));
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    let versions = write(&bucket).await;
+    let index_disks: Vec<String> = cluster.nodes().iter().map(|node| node.disk_address(2)).collect();
+    let await_voting = |cluster: &Cluster, dead: Option<usize>| {
+        cluster.await_status(0, "three live index disks vote", PATIENCE * 2, |status| {
+            let voters = status.voters(0);
+            let votes =
+                |at: &usize| status.active(&index_disks[*at]).is_some_and(|it| voters.contains(&it.id));
+            let voting: Vec<usize> = (0..4).filter(|at| Some(*at) != dead).filter(votes).collect();
+            if (voters.len(), voting.len()) == (3, 3) { Ok(voting) } else { Err(status.to_string()) }
+        })
+    };
+    let await_margin = |cluster: &Cluster, hosts: usize, dead: usize| {
+        cluster.await_status(0, "the status counts the dead server", PATIENCE * 2, |status| {
+            let is_named = ["problems", "warnings"]
+                .iter()
+                .any(|list| status.value()[list].to_string().contains(&index_disks[dead]));
+            let is_true = is_named && status.value()["redundancy"]["without_outage"]["hosts"] == hosts;
+            if is_true { Ok(()) } else { Err(status.to_string()) }
+        });
+    };
+    let dead = await_voting(&cluster, None)[2];
+    cluster.node_mut(dead).kill9();
+    await_margin(&cluster, 0, dead);
+    let next = await_voting(&cluster, Some(dead))[2];
+    await_margin(&cluster, 1, dead);
+    insist(&cluster, &["node", "replace", &index_disks[dead]]);
+    cluster.await_settled(0);
+
+    cluster.node_mut(next).kill9();
+    cluster.await_served(&bucket.name).await;
+    assert_readable(&bucket, &versions).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the scenarios recover a lone node with the same code"]
+async fn the_only_index_disk_is_recovered_in_place_while_it_knows_where_the_data_is() {
+    // After an adoption, the data disks remember a history that the recovery ends.
+    let mut cluster = server(4, 0);
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    stop(&mut cluster);
+    let index_disk = cluster.node(0).disk(5);
+    fs::create_dir(&index_disk).expect("a new disk");
+    cluster.node_mut(0).set_index_disks(1);
+    start(&mut cluster);
+    await_holders(&cluster, 1);
+    let (mut versions, small) = (write(&bucket).await, payload::bytes(99, 16_000));
+    // So that its block has no other object that is read later.
+    bucket.put("spacer", &payload::bytes(98, 16_000)).await;
+    bucket.put("small", &small).await;
+    let recover = |cluster: &Cluster| run(&mut cluster.node(0).command(&["recover", "--accept-data-loss"]));
+    assert!(recover(&cluster).failure().contains("in use"));
+    stop(&mut cluster);
+    let await_flush = rotate_journal(&index_disk);
+    start(&mut cluster);
+    await_flush();
+    stop(&mut cluster);
+    corrupt_table(&index_disk, &small[..32]);
+
+    let aside = cluster.node(0).unmount(2);
+    assert!(recover(&cluster).failure().contains("d2 is missing"));
+    fs::rename(aside, cluster.node(0).disk(2)).expect("its place is empty");
+    let report = recover(&cluster).success();
+    assert!(report.contains("/small version"), "{report}");
+    assert!((1..=4).all(|disk| !cluster.node(0).disk(disk).join("departure").exists()));
+    start(&mut cluster);
+    versions.extend(write(&bucket).await);
+    stop(&mut cluster);
+
+    fs::remove_dir_all(index_disk.join("wal")).expect("it is ours");
+    recover(&cluster).success();
+    let old_rows = index_disk.with_extension("rows");
+    run(Command::new("cp").arg("-a").args([&index_disk.join("kv"), &old_rows])).success();
+    start(&mut cluster);
+    assert_readable(&bucket, &versions).await;
+
+    cluster.set_erasure(0, "2+1");
+    insist(&cluster, &["disk", "drain", &cluster.node(0).disk_address(4)]);
+    cluster.await_status(0, "replicas have moved", PATIENCE, |status| {
+        let is_empty = status.nodes().iter().any(|it| it.state == "draining" && it.placement_groups == 0);
+        if is_empty { Ok(()) } else { Err(status.to_string()) }
+    });
+    stop(&mut cluster);
+    ["kv", "wal"].into_iter().for_each(|lost| fs::remove_dir_all(index_disk.join(lost)).expect("it is ours"));
+    assert!(recover(&cluster).failure().contains("esker salvage"), "without any topology");
+    fs::remove_dir_all(index_disk.join("kv")).expect("it is ours");
+    fs::rename(old_rows, index_disk.join("kv")).expect("its place is empty");
+    assert!(recover(&cluster).failure().contains("esker salvage"), "with an outdated one");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: other tests salvage single disks"]
+async fn a_whole_server_is_salvaged_with_its_index_with_a_corrupt_one_and_without_any() {
+    let mut old = server(4, 1);
+    old.set_groups(2);
+    let versions = write(&Bucket::create(old.node(0), State::Enabled).await).await;
+    await_no_repairs(&old);
+    stop(&mut old);
+    let node = old.node(0);
+    destroy(node, 1);
+    let restored = async || {
+        let (folder, mut new) = (scratch_dir(), Cluster::stopped_alone(Options::nodes(0)));
+        let (repository, key) = (folder.path().to_string_lossy(), node.disk(2).join("identity.key"));
+        run(&mut node.command(&["salvage", &repository])).success();
+        let restore =
+            ["restore", &repository, "--accept-data-loss", "--identity-key", &key.to_string_lossy()];
+        run(&mut new.node(0).command(&restore)).success();
+        new.node_mut(0).start();
+        new.await_ready();
+        let found = contents::seen(&sdk::patient_client(new.node(0))).await.to_string();
+        versions.iter().filter(|(_, body)| found.contains(&sha256_hex(body))).count()
+    };
+    assert_eq!(restored().await, 24);
+    assert_eq!(disks_with(node, "kv"), [5], "no blob index was rebuilt");
+    ["kv", "wal"]
+        .into_iter()
+        .for_each(|lost| fs::remove_dir_all(node.disk(5).join(lost)).expect("it is ours"));
+    // A third of the objects were in the index.
+    assert_eq!(restored().await, 16);
+    destroy(node, 5);
+    assert_eq!(restored().await, 16);
 }

@@ -1,9 +1,10 @@
-//! One server with four `--disk`s, any of which may be destroyed or hang.
+//! One server with four `--disk`s, and with index disks or without, any of which may be destroyed or hang.
 
 use crate::mounts::Image;
 use e2e::cluster::{Cluster, Options, PATIENCE, Status};
 use e2e::http::metric;
 use e2e::load::KeyRing;
+use e2e::program::run;
 use e2e::report::by_length;
 use e2e::server::scratch_dir;
 use e2e::trial::{Gaps, Trial};
@@ -11,6 +12,7 @@ use serde_json::Value;
 use std::path::Path;
 
 const DISKS: usize = 4;
+const INDEX_DISKS: usize = 3;
 
 /// An empty file system for a disk; 1 is the first.
 fn mount(root: &Path, disk: usize) -> Image {
@@ -63,10 +65,10 @@ fn await_placed(trial: &Trial, disk: usize, is_placed: bool) {
     });
 }
 
-fn replace(trial: &mut Trial, disk: usize) {
-    let path = trial.cluster.node(0).disk(disk).display().to_string();
-    trial.cluster.await_status(0, "the disk is accepted", PATIENCE * 3, |_| {
-        let done = trial.cluster.admin(0, &["disk", "replace", &path]);
+fn accept(cluster: &Cluster, disk: usize) {
+    let path = cluster.node(0).disk(disk).display().to_string();
+    cluster.await_status(0, "the disk is accepted", PATIENCE * 3, |_| {
+        let done = cluster.admin(0, &["disk", "replace", &path]);
         // Under load, the other disks may be late or electing, and the old node may still be closing its files.
         let transient = ["data that only node", "place yet", "no quorum", "still waits", "being checked"];
         if transient.iter().any(|why| done.stderr.contains(why)) {
@@ -74,6 +76,10 @@ fn replace(trial: &mut Trial, disk: usize) {
         }
         Ok(done.success())
     });
+}
+
+fn replace(trial: &mut Trial, disk: usize) {
+    accept(&trial.cluster, disk);
     trial.await_whole();
     await_placed(trial, disk, true);
     await_three_voters(trial);
@@ -130,11 +136,7 @@ fn a_disk_that_hangs_is_given_up_by_its_server_and_used_again_once_it_answers() 
     trial.await_writes(100);
     await_three_voters(&trial);
     for round in 0..by_length(1, 4) {
-        let addresses = trial.cluster.node(0).addresses();
-        let leader = trial.cluster.await_status(0, "a disk leads", PATIENCE, |status| {
-            let leads = |address: &String| status.leader(0).as_ref() == Some(address);
-            addresses.iter().position(leads).ok_or_else(|| status.to_string())
-        });
+        let leader = leading_disk(&trial) - 1;
         let (at, whose) =
             if round % 2 == 0 { (leader, "the leader's") } else { ((leader + 1) % DISKS, "another") };
         let since = trial.now();
@@ -150,11 +152,15 @@ fn a_disk_that_hangs_is_given_up_by_its_server_and_used_again_once_it_answers() 
 }
 
 #[test]
-fn the_bare_mount_point_of_an_unmounted_disk_does_not_replace_it() {
+fn the_bare_mount_point_of_an_unmounted_disk_neither_founds_a_store_nor_replaces_the_disk() {
     let root = scratch_dir();
     let images: Vec<Image> = (1..=3).map(|disk| mount(root.path(), disk)).collect();
     let mut cluster = Cluster::stopped_alone(Options::nodes(0).data(root.path().to_owned()).node_per_disk(3));
     cluster.node_mut(0).forbid_shared_device();
+    images[2].unmount();
+    let told = run(&mut cluster.node(0).command(&["server"])).failure();
+    assert!(told.contains("d3 can't be used: no disk seems to be mounted"), "{told}");
+    images[2].mount();
     cluster.node_mut(0).start();
     cluster.await_healthy();
     assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
@@ -176,4 +182,110 @@ fn the_bare_mount_point_of_an_unmounted_disk_does_not_replace_it() {
     });
     cluster.await_healthy();
     assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
+}
+
+/// Awaits that these index disks have failed, and that all data disks run without them. No data disk may fail meanwhile.
+fn await_reindexed(cluster: &Cluster, lost: &[usize]) {
+    let node = cluster.node(0);
+    cluster.await_status(0, "the blob indexes have moved", PATIENCE * 3, |status| {
+        let of = |disk| listed(status, &node.disk_address(disk));
+        assert!((1..=DISKS).all(|disk| of(disk)["state"] != "failed"), "{}", status.value()["disks"]);
+        let has_moved = |disk: &Value| {
+            disk["state"] == "running" && lost.iter().all(|lost| disk["blob_index"] != of(*lost)["path"])
+        };
+        match lost.iter().all(|lost| of(*lost)["state"] == "failed") && (1..=DISKS).map(of).all(has_moved) {
+            true => Ok(()),
+            false => Err(status.value()["disks"].to_string()),
+        }
+    });
+}
+
+fn leading_disk(trial: &Trial) -> usize {
+    let addresses = trial.cluster.node(0).addresses();
+    trial.cluster.await_status(0, "a disk leads", PATIENCE, |status| {
+        let leads = |address: &String| status.leader(0).as_ref() == Some(address);
+        addresses.iter().position(leads).map(|at| at + 1).ok_or_else(|| status.to_string())
+    })
+}
+
+fn restart(trial: &mut Trial) {
+    trial.kill(0);
+    trial.revive(0);
+}
+
+#[test]
+#[ignore = "only with --long: the cluster tests lose index disks without load"]
+fn index_disks_and_data_disks_are_destroyed_and_replaced_between_kills() {
+    let root = scratch_dir();
+    let mut images: Vec<Image> = (1..=DISKS + INDEX_DISKS).map(|disk| mount(root.path(), disk)).collect();
+    let options = machine(root.path()).index_disks(INDEX_DISKS).erasure("off");
+    let mut trial = Trial::start_in_groups(
+        "three index disks and four data disks",
+        options,
+        KeyRing::Present,
+        "2+2",
+        Some(2),
+    );
+    trial.follow_changes();
+    for round in 0..by_length(2, 6) {
+        let (index_disk, data_disk) = (leading_disk(&trial), round % DISKS + 1);
+        let since = trial.now();
+        if round % 2 == 0 {
+            images[index_disk - 1].shut_down();
+        } else {
+            images[index_disk - 1].become_read_only();
+            // While blob indexes are moving.
+            trial.cluster.node(0).await_line("its index disk is out of use", PATIENCE);
+            trial.kill(0);
+            trial.cluster.node_mut(0).start();
+            trial.expect_up(0);
+        }
+        await_reindexed(&trial.cluster, &[index_disk]);
+        trial.note(&format!("an index disk destroyed: {}", trial.gap_since(since)));
+        images[data_disk - 1].shut_down();
+        trial.cluster.node(0).await_line(&format!("d{data_disk} has failed"), PATIENCE);
+        trial.await_writes(20);
+        for disk in [index_disk, data_disk] {
+            drop(images.remove(disk - 1));
+            images.insert(disk - 1, mount(root.path(), disk));
+            accept(&trial.cluster, disk);
+        }
+        trial.await_whole();
+        await_three_voters(&trial);
+        // This moves blob indexes to the replacement.
+        restart(&mut trial);
+    }
+    finish(trial);
+}
+
+#[test]
+#[ignore = "only with --long: a hang takes half a minute to count"]
+fn an_index_disk_that_hangs_is_given_up_without_its_data_disks() {
+    let root = scratch_dir();
+    let images: Vec<Image> = (1..=DISKS + INDEX_DISKS).map(|disk| mount(root.path(), disk)).collect();
+    let mut trial = Trial::start("an index disk hangs", machine(root.path()).index_disks(INDEX_DISKS));
+    trial.await_writes(100);
+    let (disk, since) = (leading_disk(&trial), trial.now());
+    let frozen = images[disk - 1].freeze();
+    await_reindexed(&trial.cluster, &[disk]);
+    trial.await_served_since(trial.now());
+    trial.note(&trial.gap_since(since).to_string());
+    // The nodes that hung wake up beside their successors.
+    drop(frozen);
+    accept(&trial.cluster, disk);
+    trial.await_whole();
+    await_three_voters(&trial);
+    restart(&mut trial);
+    finish(trial);
+}
+
+#[test]
+#[ignore = "only with --long: a hang takes half a minute to count"]
+fn data_disks_outlive_an_index_disk_that_hangs_as_they_move_to_it() {
+    let root = scratch_dir();
+    let images: Vec<Image> = (1..=DISKS + 2).map(|disk| mount(root.path(), disk)).collect();
+    let cluster = Cluster::start(machine(root.path()).index_disks(2));
+    let _frozen = images[DISKS].freeze();
+    images[DISKS + 1].shut_down();
+    await_reindexed(&cluster, &[DISKS + 1, DISKS + 2]);
 }
