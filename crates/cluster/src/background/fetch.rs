@@ -7,6 +7,7 @@
 
 use super::task_context::{PIECE_DEADLINE, TaskContext, within};
 use crate::view::ClusterView;
+use esker_rpc::transport::Priority;
 use esker_rpc::{BlobBody, BlobInfo, BlobReader, BodyAborted, MetadataError, StorageError};
 use esker_types::{ByteRange, Code, Fence, GroupId, NodeId};
 use futures::StreamExt as _;
@@ -72,8 +73,10 @@ impl TaskContext {
                 Err(error) => unknown = Some(error.into()),
             }
         }
+        let priority =
+            if self.has_last_replica(view, info) { Priority::Exempt } else { Priority::Background };
         for node in self.possible_holders(view, info, listed_by) {
-            match self.fetch_from(view, node, info, fence).await {
+            match priority.scope(self.fetch_from(view, node, info, fence)).await {
                 Ok(()) => {
                     self.counters.pulled_blobs.add(1);
                     self.counters.pulled_bytes.add(info.length);
@@ -96,6 +99,15 @@ impl TaskContext {
             unknown.get_or_insert(FetchError::Unsettled);
         }
         unknown.map_or(Ok(fetched), Err)
+    }
+
+    /// Whether a blob that this node lacks is down to one of several replicas.
+    fn has_last_replica(&self, view: &ClusterView, info: BlobInfo) -> bool {
+        let is_left =
+            |node: &&NodeId| **node != self.node && view.present(**node).is_some() && !self.is_silent(**node);
+        view.placement_of(info.blob).is_some_and(|state| {
+            state.replicas.len() > 1 && state.replicas.iter().filter(is_left).count() <= 1
+        })
     }
 
     /// All other nodes that may have a blob, each once, in the order in which to ask them.

@@ -4,7 +4,7 @@
 use http::{HeaderMap, HeaderValue};
 
 /// Earlier releases ignore it.
-const BACKGROUND: &str = "esker-background";
+const HEADER: &str = "esker-priority";
 
 tokio::task_local! {
     static CURRENT: Priority;
@@ -17,6 +17,8 @@ pub enum Priority {
     Client,
     /// A node's upkeep of its data. A busy disk may delay each answer by up to 2 seconds.
     Background,
+    /// Upkeep that is urgent, or rests by itself. It is not delayed, and other upkeep does not yield to it.
+    Exempt,
 }
 
 impl Priority {
@@ -31,12 +33,19 @@ impl Priority {
     }
 
     pub(super) fn write(self, headers: &mut HeaderMap) {
-        if self == Priority::Background {
-            headers.insert(BACKGROUND, HeaderValue::from_static("1"));
-        }
+        let name = match self {
+            Priority::Client => return,
+            Priority::Background => "background",
+            Priority::Exempt => "exempt",
+        };
+        headers.insert(HEADER, HeaderValue::from_static(name));
     }
 
     pub(crate) fn of<T>(request: &tonic::Request<T>) -> Priority {
-        if request.metadata().contains_key(BACKGROUND) { Priority::Background } else { Priority::Client }
+        match request.metadata().get(HEADER).and_then(|name| name.to_str().ok()) {
+            Some("background") => Priority::Background,
+            Some("exempt") => Priority::Exempt,
+            _ => Priority::Client,
+        }
     }
 }

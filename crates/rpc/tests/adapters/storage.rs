@@ -55,7 +55,7 @@ impl testing::Delegate for NamesPriority {
 #[tokio::test]
 async fn reads_and_puts_keep_their_priority_across_the_network() {
     let (remote, blob) = (Remote::start(Arc::new(NamesPriority)).await, storage_contract::blob(1));
-    for priority in [Priority::Background, Priority::Client] {
+    for priority in [Priority::Background, Priority::Exempt, Priority::Client] {
         let calls = async {
             [
                 remote.put(blob, storage_contract::FENCE, stream::empty().boxed()).await.err(),

@@ -5,7 +5,7 @@ use esker_env::{
     Disk as _, DiskOperation, Fault, FaultDuration, ManualClock, OneThread, RateLimit, SimDisk, read_file,
 };
 use esker_rpc::Storage;
-use esker_rpc::transport::Priority::{self, Background, Client};
+use esker_rpc::transport::Priority::{self, Background, Client, Exempt};
 use esker_storage::contract::{FENCE, blob, body, content, read_all};
 use esker_storage::format::{FRAGMENT_BYTES, Record};
 use esker_storage::{SegmentStore, StorageOptions, decode_records};
@@ -86,8 +86,10 @@ async fn times(latency_millis: u64, others: Priority, own: Priority) -> [u128; 2
 #[tokio::test(start_paused = true)]
 async fn background_work_yields_only_to_the_clients_of_a_slow_disk_and_keeps_a_share() {
     let unhindered = times(50, Background, Client).await;
-    assert_eq!(times(50, Client, Client).await, unhindered);
-    assert_eq!(times(50, Background, Background).await, unhindered);
+    for (others, own) in [(Client, Client), (Client, Exempt), (Background, Background), (Exempt, Background)]
+    {
+        assert_eq!(times(50, others, own).await, unhindered, "{own:?} beside {others:?}");
+    }
     assert_eq!(times(5, Client, Background).await, times(5, Client, Client).await);
     for (yielding, alone) in times(50, Client, Background).await.into_iter().zip(unhindered) {
         assert!((2 * alone..6 * alone).contains(&yielding), "{yielding} ms instead of {alone}");

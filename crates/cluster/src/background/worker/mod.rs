@@ -20,6 +20,7 @@ use crate::wake_up::WakeUp;
 use commit::Written;
 use esker_index::command::StripeChange;
 use esker_index::records::{ShardRef, StripeRecord};
+use esker_rpc::transport::Priority;
 use esker_rpc::{BlobInfo, Headroom, MetadataError, StorageError, StripePurpose, StripeTask};
 use esker_types::{BlobId, Code, DataId, NodeId, Timestamp};
 use futures::StreamExt as _;
@@ -217,14 +218,26 @@ impl TaskContext {
     async fn prepare(&self, view: &ClusterView, change: &Change) -> Result<Written, Failure> {
         change.validate()?;
         // Before memory is taken, so that coding at a low rate does not hold up repairs.
-        let _step = self.wait_for_turn(change).await?;
+        let step = self.wait_for_turn(change).await?;
         self.check_row(change).await?;
         let _memory =
             self.stripe_memory.acquire_many(change.memory()).await.expect("the pool is never closed");
-        match self.shards_for(view, change).await {
-            Ok(shards) => self.write_shards(view, change, &shards).await,
+        // The rest after a step would multiply a disk's delay.
+        let is_exempt = step.is_some() || self.is_urgent(change);
+        let priority = if is_exempt { Priority::Exempt } else { Priority::Background };
+        match priority.scope(self.shards_for(view, change)).await {
+            Ok(shards) => priority.scope(self.write_shards(view, change, &shards)).await,
             // Shards and replicas also go because somebody else has changed the stripe.
             Err(failure) => self.check_row(change).await.and(Err(failure)),
+        }
+    }
+
+    /// Whether it repairs a stripe without a spare shard, or frees room that uploads are about to need.
+    fn is_urgent(&self, change: &Change) -> bool {
+        match change.purpose {
+            Some(StripePurpose::Repair) => change.replace.len() >= change.code.parity(),
+            Some(_) => false,
+            None => self.is_space_low(),
         }
     }
 
