@@ -94,6 +94,11 @@ pub trait Engine: Send + Sync + Debug + 'static {
     /// A failed read.
     fn disk_bytes(&self) -> Result<u64, KvError>;
 
+    /// Whether a failure is known to have [closed](KvError::Closed) it. That may happen in the background, between commits.
+    fn is_closed(&self) -> bool {
+        false
+    }
+
     /// How many more bytes its disk can take before flushes and merges must wait. Callers check this before they add rows that
     /// they could refuse.
     fn spare_bytes(&self) -> u64 {

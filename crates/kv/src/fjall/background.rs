@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use fjall::{AbstractTree as _, AnyTree};
+use fjall::AbstractTree as _;
 
 use super::Ordered;
-use super::room::{Budget, Room};
+use super::layout::{Layout, size};
+use super::room::{Budget, RUNS_MAX, Room};
 use super::synced::SyncedCommits;
 use super::writeout::WriteOut;
 use crate::KvError;
@@ -14,7 +15,7 @@ use crate::damage::DamageRecord;
 use crate::group::GroupSync;
 
 /// An optional flush adds no run to a level zero that has so many: commits stall at 18.
-const LEVEL_ZERO_RUNS_MAX: usize = 8;
+pub(super) const OPTIONAL_RUNS_MAX: usize = 8;
 
 /// The merging thread's handle to the store.
 pub(super) struct Background {
@@ -53,8 +54,17 @@ impl Background {
         self.budget.room(&self.spaces())
     }
 
-    pub(super) fn may_add_run(tree: &AnyTree) -> bool {
-        tree.l0_run_count() < LEVEL_ZERO_RUNS_MAX
+    /// Whether level zero has a run to spare for a flush that frees so many bytes.
+    ///
+    /// While the merge lacks room, such flushes are the only way to get some. Each must free its share of what a
+    /// [fold](super::fold) needs, so that the fold fits before the runs are used up.
+    pub(super) fn may_add_run(&self, space: &fjall::Keyspace, freed_bytes: u64) -> bool {
+        let runs = space.tree.l0_run_count();
+        // The rewrites after a flush add a run, too.
+        let flushes_left = RUNS_MAX.saturating_sub(runs) as u64 / 2;
+        runs < OPTIONAL_RUNS_MAX
+            || self.budget.is_starved(space)
+                && 2 * freed_bytes * flushes_left > size(Layout::of(&space.tree).level_zero())
     }
 
     pub(super) fn exclude_compactions(&self) -> MutexGuard<'_, ()> {

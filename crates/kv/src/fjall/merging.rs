@@ -15,6 +15,7 @@ use std::time::Duration;
 use fjall::AbstractTree as _;
 use fjall::compaction::Leveled;
 
+use super::abandon::{Attempt, RoomWatch};
 use super::background::Background;
 use super::error::fjall_error;
 use super::layout::Layout;
@@ -44,7 +45,8 @@ pub(super) struct Merging {
 }
 
 impl Merging {
-    /// Starts the thread. It ends when a merge meets a corrupt table. If one fails otherwise, the store takes no more commits.
+    /// Starts the thread. It ends when a merge meets a corrupt table. One that runs out of room is tried again; after any
+    /// other failure, the store takes no more commits.
     pub(super) fn start(store: Background) -> Result<Merging, KvError> {
         let (commits, compactions) = (Arc::clone(&store.commits), Arc::clone(&store.compactions));
         let work =
@@ -72,6 +74,11 @@ fn run(store: &Background, growing: &Receiver<fjall::Keyspace>) -> Result<(), Kv
             Ok(space) => drop(unsettled.insert(space.id(), space)),
             Err(RecvTimeoutError::Disconnected) => return store.renew_needs(),
             Err(RecvTimeoutError::Timeout) => {
+                if upkeep.due_in().is_zero() {
+                    // If the room is back, upkeep need not work around them.
+                    let starved = store.callers_spaces().filter(|space| store.budget.is_starved(space));
+                    unsettled.extend(starved.map(|space| (space.id(), space)));
+                }
                 let mut has_merged = false;
                 for (id, space) in std::mem::take(&mut unsettled) {
                     let is_growing = space.tree.sealed_memtable_count() > 0;
@@ -99,16 +106,24 @@ fn run(store: &Background, growing: &Receiver<fjall::Keyspace>) -> Result<(), Kv
 
 /// Merges some tables of the keyspace if it has too many and the disk has room. Returns whether its tables changed.
 fn merge(store: &Background, space: &fjall::Keyspace) -> Result<bool, KvError> {
+    const DOING: &str = "merge tables";
     let before = space.tree.current_version().id();
     let input_bytes = Layout::of(&space.tree).next_merge_bytes(store.budget.table_bytes);
     // Indexes and filters come on top of the rows.
-    let Some(_claim) = store.budget.claim_merge(space.id(), store.room(), input_bytes + input_bytes / 8)
-    else {
+    let claim = store.room().claim(input_bytes + input_bytes / 8);
+    store.budget.set_starved(space, claim.is_none());
+    if claim.is_none() {
         return Ok(false);
-    };
+    }
     let collectable = store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-    let merged = space.tree.compact(strategy(store.budget.table_bytes), collectable);
-    merged.map_err(|error| fjall_error("merge tables", error.into()))?;
+    let compact = || space.tree.compact(strategy(store.budget.table_bytes), collectable);
+    match Attempt::begin(store, space) {
+        Some(attempt) => {
+            let is_done = attempt.end(DOING, RoomWatch::new(store).during(compact))?;
+            store.budget.set_starved(space, !is_done);
+        }
+        None => compact().map_err(|error| fjall_error(DOING, error.into()))?,
+    }
     Ok(space.tree.current_version().id() != before)
 }
 

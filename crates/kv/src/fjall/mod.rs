@@ -19,11 +19,13 @@
 //! batch that is just being applied; a snapshot taken then sees half of that batch. So this adapter takes snapshots under
 //! the same lock as commits. The device flush of a synced commit happens outside that lock and is shared.
 
+mod abandon;
 mod background;
 mod chores;
 mod commit;
 mod error;
 mod examine;
+mod fold;
 mod journal;
 mod layout;
 mod lease;
@@ -312,6 +314,10 @@ impl Engine for FjallEngine {
 
     fn disk_bytes(&self) -> Result<u64, KvError> {
         files::allocated_bytes(&self.path).map_err(|e| KvError::io("measure the store", e))
+    }
+
+    fn is_closed(&self) -> bool {
+        self.group.check("commit").is_err()
     }
 
     fn spare_bytes(&self) -> u64 {

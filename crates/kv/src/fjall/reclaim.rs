@@ -8,12 +8,14 @@ use std::collections::BTreeMap;
 use fjall::{AbstractTree as _, AnyTree};
 use lsm_tree::{Table, TableId};
 
+use super::abandon::{Attempt, RoomWatch, is_lack_of_room};
 use super::background::Background;
 use super::error::fjall_error;
+use super::fold::Fold;
 use super::layout::{Layout, first_key, size};
 use super::merging::only_moves;
 use super::rewrite::Rewrite;
-use super::room::Room;
+use super::room::{RUNS_MAX, Room};
 use super::survey::{DeadBytes, Survey, Tombstones};
 use crate::KvError;
 
@@ -59,6 +61,7 @@ enum Deferral {
 pub(super) struct Reclaimer {
     survey: Survey,
     deferred: BTreeMap<TableId, Deferral>,
+    pub(super) fold: Fold,
     /// The latest estimate for the whole keyspace.
     pub(super) dead_bytes: u64,
 }
@@ -97,7 +100,10 @@ impl Reclaimer {
                 || matches!(why, Deferral::Unreadable) && layout.tables().any(|table| table.id() == *id)
         });
         let room = store.room();
-        let fits = |live_bytes| fits(&space.tree, &layout, room, live_bytes);
+        // Commits don't wait for a starved merge, and rewrites make room for it.
+        let runs_max = if store.budget.is_starved(space) { RUNS_MAX } else { LEVEL_ZERO_RUNS_MAX };
+        let has_run = space.tree.l0_run_count() < runs_max;
+        let fits = |live_bytes| (has_run || live_bytes == 0) && fits(&layout, room, live_bytes);
         let Some((id, rewrite, estimate)) =
             self.choose(&layout, &dead, fits).filter(|_| fits(0) && owns_merges(space, &layout))
         else {
@@ -117,7 +123,7 @@ impl Reclaimer {
             Ok(live_bytes) if claim.is_none() => Deferral::NoRoom { estimate, live_bytes },
             Ok(live_bytes) => match replace(store, space, &rewrite, live_bytes)? {
                 Ok(progress) => {
-                    if progress != Progress::Read {
+                    if matches!(progress, Progress::Freed(_)) {
                         self.survey.forget(&rewrite.tables);
                     }
                     return Ok(progress);
@@ -164,23 +170,22 @@ impl Reclaimer {
     }
 }
 
-fn is_worthwhile(dead_bytes: u64, bytes: u64) -> bool {
+pub(super) fn is_worthwhile(dead_bytes: u64, bytes: u64) -> bool {
     dead_bytes >= DEAD_BYTES_MIN.max(bytes / DEAD_SHARE)
 }
 
 /// Whether there is room for a rewrite that keeps so many bytes. It takes half of the free space at most, since others write, too.
-fn fits(tree: &AnyTree, layout: &Layout, room: Room, live_bytes: u64) -> bool {
+fn fits(layout: &Layout, room: Room, live_bytes: u64) -> bool {
     if live_bytes == 0 {
         return room.has_floor();
     }
     live_bytes <= room.spare_bytes() / 2
         && size(layout.level_zero()) + live_bytes <= LEVEL_ZERO_BYTES_MAX.max(room.spare_bytes())
         && layout.level_zero().count() < LEVEL_ZERO_TABLES_MAX
-        && tree.l0_run_count() < LEVEL_ZERO_RUNS_MAX
 }
 
 /// Whether fjall's own thread neither merges this keyspace nor is about to. Its output could fall within a dropped range.
-fn owns_merges(space: &fjall::Keyspace, layout: &Layout) -> bool {
+pub(super) fn owns_merges(space: &fjall::Keyspace, layout: &Layout) -> bool {
     use lsm_tree::compaction::CompactionStrategy as _;
     space.config.compaction_strategy.get_config() == only_moves().get_config()
         && layout.is_safe_from_fjall()
@@ -196,20 +201,26 @@ fn replace(
     live_bytes: u64,
 ) -> Result<lsm_tree::Result<Progress>, KvError> {
     let tree = &space.tree;
-    let _compactions = store.exclude_compactions();
-    let _flushes = tree.get_flush_lock();
+    let Some(attempt) = Attempt::begin(store, space) else { return Ok(Ok(Progress::Read)) };
+    let flushes = tree.get_flush_lock();
     let layout = Layout::of(tree);
     if !rewrite.is_current(&layout) || !owns_merges(space, &layout) {
         return Ok(Ok(Progress::Read));
     }
-    if live_bytes > 0 {
+    let added = if live_bytes == 0 {
+        Ok(())
+    } else {
         store.write_out.grows(space);
-        match rewrite.copy(tree, &layout) {
-            Ok(copy) => Rewrite::add(tree, copy).map_err(|e| fjall_error(DOING, e.into()))?,
-            Err(error) => return Ok(Err(error)),
+        match rewrite.copy(tree, &layout, RoomWatch::new(store)) {
+            Err(error) if !is_lack_of_room(&error) => return Ok(Err(error)),
+            copied => copied.and_then(|copy| Rewrite::add(tree, copy)),
         }
+    };
+    let replaced = added.and_then(|()| rewrite.drop_originals(tree));
+    drop(flushes);
+    if !attempt.end(DOING, replaced)? {
+        return Ok(Ok(Progress::None));
     }
-    rewrite.drop_originals(tree).map_err(|e| fjall_error(DOING, e.into()))?;
     let bytes = size(&rewrite.tables);
     tracing::debug!(keyspace = %space.name(), tables = rewrite.tables.len(), bytes, live_bytes, "rewrote tables");
     Ok(Ok(Progress::Freed(bytes.saturating_sub(live_bytes))))
@@ -223,7 +234,7 @@ fn failed(store: &Background, space: &fjall::Keyspace, error: lsm_tree::Error, e
     }
 }
 
-fn report(store: &Background, space: &fjall::Keyspace, error: lsm_tree::Error) -> KvError {
+pub(super) fn report(store: &Background, space: &fjall::Keyspace, error: lsm_tree::Error) -> KvError {
     let error = store.damage.check(fjall_error(DOING, error.into()));
     tracing::warn!(%error, keyspace = %space.name(), "skipping a table of the index; its deleted rows keep their space");
     error

@@ -3,9 +3,11 @@
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use fjall::KeyspaceCreateOptions;
 
+use super::abandon::watches;
 use super::error::fjall_error;
 use super::examine::{numbers, path_of};
 use super::merging::only_moves;
@@ -24,6 +26,7 @@ pub(super) fn open_database(path: &Path, options: &Options) -> Result<fjall::Dat
         .cache_size(options.cache_bytes)
         .worker_threads(WORKER_THREADS)
         .max_cached_files(Some(OPEN_FILES_MAX))
+        .with_compaction_filter_factories(Arc::new(|_| Some(watches())))
         // Never reached: our policy keeps the journals short.
         .max_journaling_size(u64::MAX);
     // fjall's recovery panics on some kinds of damage. Nothing of a store that failed to open is kept.

@@ -20,7 +20,7 @@ use crate::{KvError, files};
 
 const DOING: &str = "retire a journal";
 /// From `worker_pool.rs` of fjall 3.1.13.
-const FULL_BYTES: u64 = 64_000_000;
+pub(super) const FULL_BYTES: u64 = 64_000_000;
 /// Padding is worthwhile when the journal has this much, and this much was freed since the last time.
 const WORTHWHILE_BYTES: u64 = 4 << 20;
 /// Bounds the writes for padding to about 1 MB/s.
@@ -55,7 +55,7 @@ impl JournalRetirement {
             return if room.fits_memtables() { store.free_journals() } else { Ok(()) };
         }
         if room.spare_bytes() < MARGIN_BYTES
-            || self.freed_bytes < WORTHWHILE_BYTES
+            || (self.freed_bytes < WORTHWHILE_BYTES && !room.is_low())
             || self.tried_at.is_some_and(|at| now < at + PADDING_INTERVAL)
         {
             return Ok(());
@@ -92,12 +92,14 @@ fn measure(store: &Path) -> io::Result<Option<(File, u64)>> {
     Ok(Some((file, used_bytes)))
 }
 
-/// Fills the journal up. Returns false if it gave way to commits.
+/// Fills the journal up. Returns false if it gave way to commits, or lost its room.
 fn pad(store: &Background, file: &File, used_bytes: u64) -> Result<bool, KvError> {
     let commits = store.commits.applied();
     let piece = Bytes::from(vec![0; PIECE_BYTES]);
     for _ in (used_bytes..=FULL_BYTES).step_by(PIECE_BYTES) {
-        if store.commits.applied() - commits > IDLE_COMMITS_MAX {
+        if store.commits.applied() - commits > IDLE_COMMITS_MAX
+            || store.room().spare_bytes() < MARGIN_BYTES / 2
+        {
             return Ok(false);
         }
         let order = store.order(DOING)?;

@@ -18,6 +18,7 @@ use lsm_tree::merge::Merger;
 use lsm_tree::table::Writer;
 use lsm_tree::{InternalValue, Slice, Table};
 
+use super::abandon::RoomWatch;
 use super::layout::{Layout, first_key, last_key, row_bytes};
 use crate::files;
 
@@ -54,12 +55,20 @@ impl Rewrite {
     }
 
     /// Writes the live rows to a table that is not part of the tree yet. A failure leaves no file.
-    pub(super) fn copy(&self, tree: &AnyTree, layout: &Layout) -> lsm_tree::Result<Table> {
+    pub(super) fn copy(
+        &self,
+        tree: &AnyTree,
+        layout: &Layout,
+        mut watch: RoomWatch,
+    ) -> lsm_tree::Result<Table> {
         let config = tree.tree_config();
         let id = tree.get_next_table_id();
         let path = config.path.join("tables").join(id.to_string());
         let mut writer = Writer::new(path.clone(), id, 0)?;
-        let written = self.for_each_live(layout, |row| writer.write(row));
+        let written = self.for_each_live(layout, |row| {
+            watch.admit(&row.key.user_key, &row.value)?;
+            writer.write(row)
+        });
         let copied = written.and_then(|()| {
             writer.write(self.anchor(layout)?)?;
             let (_, checksum) = writer.finish()?.ok_or(lsm_tree::Error::Unrecoverable)?;
@@ -121,6 +130,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use fjall::compaction::Leveled;
+    use lsm_tree::compaction::PullDown;
     use proptest::prelude::*;
 
     use super::*;
@@ -133,6 +143,7 @@ mod tests {
         Delete(Vec<Vec<u8>>),
         Flush,
         Merge,
+        Fold,
         Rewrite(prop::sample::Index),
         /// Only the first step, as if the process died.
         Interrupted(prop::sample::Index),
@@ -153,6 +164,7 @@ mod tests {
             4 => keys().prop_map(Step::Delete),
             4 => Just(Step::Flush),
             1 => Just(Step::Merge),
+            1 => Just(Step::Fold),
             4 => any::<prop::sample::Index>().prop_map(Step::Rewrite),
             1 => any::<prop::sample::Index>().prop_map(Step::Interrupted),
             1 => Just(Step::Reopen),
@@ -187,14 +199,17 @@ mod tests {
                 }
                 let rewrite = Rewrite::of(&layout, tables[index.index(tables.len())]);
                 if rewrite.live_bytes(&layout).unwrap() > 0 {
-                    Rewrite::add(tree, rewrite.copy(tree, &layout).unwrap()).unwrap();
+                    Rewrite::add(tree, rewrite.copy(tree, &layout, RoomWatch::default()).unwrap()).unwrap();
                 }
                 if matches!(step, Step::Rewrite(_)) {
                     rewrite.drop_originals(tree).unwrap();
                     assert!(!rewrite.is_current(&Layout::of(tree)));
                 }
             }
-            Step::Reopen => {}
+            Step::Fold if tree.l0_run_count() > 1 => {
+                tree.compact(Arc::new(PullDown(0, 0)), tree.get_highest_seqno().unwrap_or(0)).unwrap();
+            }
+            Step::Fold | Step::Reopen => {}
         }
     }
 

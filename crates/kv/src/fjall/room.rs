@@ -1,4 +1,4 @@
-//! What the store's disk has room for. A flush or a merge that meets a full disk closes the store, so neither begins without room.
+//! What the store's disk has room for. A commit or a flush that meets a full disk closes the store, so no work begins without room.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -14,8 +14,10 @@ use crate::{Options, Reserve, files, scale_to_disk};
 const FLOOR_BYTES: u64 = 512 << 10;
 /// Smaller memtables and tables would cost more in syncs than they save in space.
 const SCALED_BYTES_MIN: u64 = 1 << 20;
-/// While its merge waits for room, level zero gets no more runs than this. fjall slows commits down at 20.
+/// While its merge waits for room, level zero gets more runs than this only from work that frees space.
 const STARVED_RUNS_MAX: usize = 16;
+/// Nothing adds a run to a level zero that has so many. Some flushes may be under way, and fjall halts commits at 30.
+pub(super) const RUNS_MAX: usize = 26;
 
 /// The bytes that running work is going to write, by device. Engines that know nothing of each other can share a disk, and
 /// must not all count on the same free space.
@@ -72,22 +74,24 @@ impl Budget {
         }
     }
 
-    /// Claims room for the next merge of a keyspace, and remembers whether there was any.
-    pub(super) fn claim_merge(&self, keyspace: u64, room: Room, bytes: u64) -> Option<Claim> {
-        let claim = room.claim(bytes);
+    /// Records whether the keyspace's latest merge lacked room.
+    pub(super) fn set_starved(&self, space: &fjall::Keyspace, is_starved: bool) {
         let mut starved = lock(&self.starved);
-        if claim.is_some() {
-            starved.remove(&keyspace);
+        if is_starved {
+            starved.insert(space.id());
         } else {
-            starved.insert(keyspace);
+            starved.remove(&space.id());
         }
-        claim
+    }
+
+    pub(super) fn is_starved(&self, space: &fjall::Keyspace) -> bool {
+        lock(&self.starved).contains(&space.id())
     }
 
     /// Whether level zero is as high as it may get, and there is no room to merge it. Commits then stay in the memtable: to wait
     /// for the merge would hold up the deletions that make room for it. The little free space bounds the memtable.
     pub(super) fn is_jammed(&self, space: &fjall::Keyspace) -> bool {
-        space.tree.l0_run_count() >= STARVED_RUNS_MAX && lock(&self.starved).contains(&space.id())
+        space.tree.l0_run_count() >= STARVED_RUNS_MAX && self.is_starved(space)
     }
 }
 
@@ -114,6 +118,16 @@ impl Room {
     /// What is left once the memtables are flushed, which may happen at any time, besides the room for deletions.
     pub(super) fn spare_bytes(self) -> u64 {
         self.free_bytes.saturating_sub(self.memtable_bytes + self.reserve.upkeep_floor().max(FLOOR_BYTES))
+    }
+
+    /// The free space at which running work is [abandoned](super::abandon), so that flushes and commits still fit.
+    pub(super) fn vital_bytes(self) -> u64 {
+        self.memtable_bytes + self.reserve.command_floor().max(FLOOR_BYTES)
+    }
+
+    /// Whether the disk has less than half of its reserve, so that deletions may be waiting for space.
+    pub(super) fn is_low(self) -> bool {
+        self.free_bytes < self.reserve.0 / 2
     }
 
     /// Whether the disk is near enough to its reserve that freeing space comes before speed.

@@ -7,6 +7,8 @@ use fjall::AbstractTree as _;
 use super::background::Background;
 use super::commit::sync_through;
 use super::error::fjall_error;
+use super::retire::FULL_BYTES;
+use super::room::RUNS_MAX;
 use super::writeout::WriteOut;
 use super::{FjallEngine, Ordered, Spaces};
 use crate::KvError;
@@ -29,7 +31,7 @@ impl FjallEngine {
         let all: BTreeMap<u64, &fjall::Keyspace> = spaces
             .values()
             .chain([&self.home])
-            .filter(|space| !self.budget.is_jammed(space))
+            .filter(|space| !self.budget.is_jammed(space) && space.tree.l0_run_count() < RUNS_MAX)
             .map(|space| (space.id(), space))
             .collect();
         let room = || self.budget.room(spaces.values());
@@ -75,7 +77,7 @@ impl Background {
     /// Flushes whatever keeps full journals from being deleted.
     pub(super) fn free_journals(&self) -> Result<(), KvError> {
         let mut order = self.order("free journals")?;
-        for space in self.spaces().iter().filter(|space| Background::may_add_run(&space.tree)) {
+        for space in self.spaces().iter().filter(|space| self.may_add_run(space, FULL_BYTES)) {
             if space.tree.sealed_memtable_count() == 0 && holds_journals(space, &order)? {
                 self.seal(space, &mut order)?;
             }
@@ -84,11 +86,11 @@ impl Background {
         self.seal_tick(&mut order)
     }
 
-    /// Flushes the memtable of the keyspace with this id, if the disk and its level zero have room.
-    pub(super) fn flush(&self, id: u64) -> Result<(), KvError> {
+    /// Flushes the memtable of the keyspace with this id to free so many bytes, if the disk and its level zero have room.
+    pub(super) fn flush(&self, id: u64, freed_bytes: u64) -> Result<(), KvError> {
         let mut order = self.order("flush")?;
         let Some(space) = self.callers_spaces().find(|space| space.id() == id) else { return Ok(()) };
-        let has_room = self.room().fits_memtables() && Background::may_add_run(&space.tree);
+        let has_room = self.room().fits_memtables() && self.may_add_run(&space, freed_bytes);
         if has_room && space.tree.sealed_memtable_count() == 0 {
             self.seal(&space, &mut order)
         } else {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use fjall::AbstractTree as _;
+use fjall::{AbstractTree as _, PersistMode};
 
 use super::background::Background;
+use super::error::fjall_error;
 use super::reclaim::{Progress, Reclaimer};
 use super::retire::JournalRetirement;
 use crate::{KvError, telemetry};
@@ -64,6 +65,8 @@ impl Upkeep {
         let is_check = begun >= self.next_check;
         if is_check {
             self.next_check = begun + CHECK_INTERVAL;
+            // Otherwise only the next commit would notice that fjall's own thread has failed.
+            store.db.persist(PersistMode::Buffer).map_err(|e| fjall_error("flush", e))?;
             let commits = store.commits.applied();
             self.is_idle =
                 self.commits.replace(commits).is_some_and(|before| commits - before <= IDLE_COMMITS_MAX);
@@ -74,14 +77,22 @@ impl Upkeep {
         self.reclaimers.retain(|id, _| spaces.iter().any(|space| space.id() == *id));
         let (mut has_worked, mut freed_bytes) = (false, 0);
         // Deletions must give space back before they have used up the reserve.
-        let is_eager = self.is_idle || store.room().is_tight();
-        for space in spaces.iter().filter(|space| is_eager || has_large_rows(space)) {
+        let is_tight = store.room().is_tight();
+        for space in &spaces {
+            let is_starved = store.budget.is_starved(space);
+            let is_eager = self.is_idle || is_tight || is_starved;
+            if !is_eager && !has_large_rows(space) {
+                continue;
+            }
             let reclaimer = self.reclaimers.entry(space.id()).or_default();
             if is_check {
+                if is_starved || (self.is_idle && is_tight) {
+                    freed_bytes += reclaimer.fold.step(store, space)?;
+                }
                 reclaimer.read_memtable(store, space);
                 let awaiting_flush = reclaimer.awaiting_flush(space);
                 if awaiting_flush >= BUSY_FLUSH_BYTES || (is_eager && awaiting_flush > 0) {
-                    store.flush(space.id())?;
+                    store.flush(space.id(), awaiting_flush)?;
                 }
             }
             let progress = reclaimer.step(store, space)?;
