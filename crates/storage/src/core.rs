@@ -16,6 +16,7 @@ use crate::suspects::Suspects;
 use crate::telemetry;
 use esker_env::{Clock, Disk, DiskFile, DiskResult, Lookups, Random};
 use esker_rpc::{DiskState, StorageError};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -25,6 +26,8 @@ use tokio_util::sync::CancellationToken;
 const HOLE_ALIGN: u64 = 4096;
 /// Smaller fragments aren't punched out: compaction gets their space back, without shredding the file.
 pub(crate) const PUNCH_BYTES_MIN: u64 = 64 << 10;
+/// The same below the reserve, where compaction may have no room. Such a fragment has at least two whole blocks.
+const FULL_PUNCH_BYTES_MIN: u64 = 3 * HOLE_ALIGN;
 
 /// Why nothing is written any more.
 #[derive(Debug)]
@@ -174,7 +177,14 @@ impl Core {
     /// Gives the data of fragments that are gone for good back to the file system. Failures are only logged:
     /// compaction gets the space back in the end.
     pub(crate) fn punch(&self, fragments: &[(Location, u64)]) {
-        for (place, data_bytes) in fragments {
+        let is_full = LazyCell::new(|| {
+            self.disk
+                .space(&self.dir)
+                .is_ok_and(|space| space.available_bytes < self.options.free_space.bytes(space))
+        });
+        let is_worthwhile =
+            |bytes: u64| bytes >= PUNCH_BYTES_MIN || (bytes >= FULL_PUNCH_BYTES_MIN && *is_full);
+        for (place, data_bytes) in fragments.iter().filter(|(_, bytes)| is_worthwhile(*bytes)) {
             if let Err(error) = self.punch_one(*place, *data_bytes)
                 && !error.is_not_found()
             {
@@ -185,9 +195,6 @@ impl Core {
     }
 
     fn punch_one(&self, place: Location, data_bytes: u64) -> DiskResult<()> {
-        if data_bytes < PUNCH_BYTES_MIN {
-            return Ok(());
-        }
         let data = place.offset + HEADER_BYTES as u64 + checksum_bytes(data_bytes);
         let start = data.next_multiple_of(HOLE_ALIGN);
         let end = (data + data_bytes) / HOLE_ALIGN * HOLE_ALIGN;

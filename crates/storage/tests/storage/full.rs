@@ -104,6 +104,27 @@ fn tombstones_and_compaction_leave_the_index_its_part_of_the_reserve() {
 }
 
 #[test]
+fn small_blobs_free_their_space_on_a_disk_that_has_no_room_to_compact() {
+    let (mut world, disk) = World::simulated();
+    world.options.free_space = FreeSpace::Bytes(1 << 20);
+    runtime().block_on(async {
+        let (store, _) = world.open();
+        for number in 0..10 {
+            put(&store, number, 17_000).await.unwrap();
+        }
+        disk.limit_free_space(0);
+        store.delete(&[1, 3, 5, 7, 9].map(blob)).await.unwrap();
+        assert!(esker_env::Disk::space(&disk, &world.dir).unwrap().available_bytes >= 5 * (12 << 10));
+        drop(store);
+        let (store, _) = world.rebuild();
+        assert_eq!(list(&store).await.unwrap().len(), 5);
+        for number in [0, 2, 4, 6, 8] {
+            assert!(read_all(&store, blob(number), 17_000).await.unwrap() == content(number, 17_000));
+        }
+    });
+}
+
+#[test]
 fn the_longest_shard_survives_a_rebuild_of_the_index() {
     let (world, _) = World::simulated();
     runtime().block_on(async {
