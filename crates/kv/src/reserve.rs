@@ -38,12 +38,22 @@ impl Reserve {
         self.0 / 8 * 3
     }
 
+    /// For delete markers, which free nothing.
+    pub fn marker_floor(self) -> u64 {
+        self.0 / 8 * 2
+    }
+
     /// For flushes, merges, received snapshots and the compaction of segments.
     pub fn upkeep_floor(self) -> u64 {
         2 * self.command_floor()
     }
 
-    /// For any command, deletions included. The rest is for those that were accepted and are not applied yet.
+    /// For deletions, which write rows before they free anything. The commands that collect their garbage may go further.
+    pub fn deletion_floor(self) -> u64 {
+        self.command_floor() + self.command_floor() / 4
+    }
+
+    /// For any command. The rest is for those that were accepted and are not applied yet.
     pub fn command_floor(self) -> u64 {
         (self.0 / 32).clamp((self.0 / 8).min(2 * MIB), 32 * MIB)
     }
@@ -64,15 +74,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn deletions_are_the_last_to_be_refused(bytes: u64, shift in 0..64_u32) {
+        fn what_frees_space_is_the_last_to_be_refused(bytes: u64, shift in 0..64_u32) {
             let it = Reserve(bytes >> shift);
-            prop_assert!([it.command_floor(), it.upkeep_floor(), it.follower_floor(), it.coding_floor()].is_sorted());
+            prop_assert!([it.command_floor(), it.deletion_floor(), it.upkeep_floor(), it.marker_floor(), it.follower_floor(), it.coding_floor()].is_sorted());
         }
 
         #[test]
         fn a_disk_that_an_earlier_release_filled_takes_deletions(disk_bytes in 150 * MIB..20_000 * MIB) {
             let left = (disk_bytes / 50).min(256 * MIB);
             prop_assert!(Reserve::of_disk(disk_bytes, 0).command_floor() + MIB <= left);
+            prop_assert!(Reserve::of_disk(disk_bytes, 0).deletion_floor() + MIB / 2 <= left);
         }
     }
 }

@@ -61,6 +61,7 @@ pub(crate) async fn start(
     }
     let space = world.disk.space(dir.path()).map_err(DataDirError::Disk)?;
     chosen.disk_reserve_bytes = settings.free_space().bytes(space);
+    chosen.garbage_grace = settings.garbage_grace;
     // What was accepted is applied whatever room is left, so it must be a small part of the reserve.
     let waiting_bytes = esker_kv::scale_to_disk(chosen.proposals_bytes_max as u64, space.total_bytes);
     chosen.proposals_bytes_max = usize::try_from(waiting_bytes.max(8 << 20)).unwrap_or(usize::MAX);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::status::admin;
 use e2e::bucket::{Bucket, State};
 use e2e::http::{self, metric};
+use e2e::parallel;
 use e2e::payload;
 use e2e::program::{esker_aws, run};
 use e2e::request::{Request, path_of};
@@ -115,6 +116,7 @@ async fn a_node_starts_and_deletes_far_below_its_reserve_and_counts_refused_uplo
     let bucket = Bucket::create(&server, State::Unversioned).await;
     let body = payload::bytes(7, 20_000);
     put(&server, &bucket, "kept", &body).expect_status(200);
+    let versioned = Bucket::create(&server, State::Enabled).await;
     // What earlier releases left free.
     disk.fill(8 << 20);
     server.restart();
@@ -126,6 +128,51 @@ async fn a_node_starts_and_deletes_far_below_its_reserve_and_counts_refused_uplo
     });
     assert!(garbage.unwrap_or_else(|why| panic!("{why}")) <= 20_000);
     http::send(&server, Request::new("DELETE", &path_of(&bucket.name, "kept"))).expect_status(204);
+    // A delete marker would take the room of deletions that free something.
+    http::send(&server, Request::new("DELETE", &path_of(&versioned.name, "any")))
+        .expect_error(503, "SlowDown");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: it waits for a grace period"]
+async fn deletions_that_would_use_up_the_reserve_wait_for_earlier_ones_and_then_succeed() {
+    const OBJECTS: usize = 4000;
+    let dir = scratch_dir();
+    let disk = SmallDisk::at(dir.path());
+    let options = Options::default().args(&["--garbage-grace", "60s"]);
+    let server =
+        Server::start_in(&dir.path().join("data"), options).unwrap_or_else(|failure| panic!("{failure}"));
+    let bucket = Bucket::create(&server, State::Unversioned).await;
+    let (name, body) = (&bucket.name, payload::bytes(7, 17_000));
+    // Long keys make large tombstones.
+    let request = |method, number: usize| Request::new(method, &path_of(name, &format!("{number:0900}")));
+    parallel::map(&server, OBJECTS, |connection, number| {
+        connection.exchange(request("PUT", number).body(&body[..])).expect("a reply").expect_status(200);
+    });
+    disk.fill(11 << 20);
+    let delete = |numbers: &[usize]| -> Vec<usize> {
+        let refused = parallel::map(&server, numbers.len(), |connection, at| {
+            let reply = connection.exchange(request("DELETE", numbers[at])).expect("a reply");
+            (reply.status != 204).then(|| {
+                reply.expect_error(503, "SlowDown");
+                numbers[at]
+            })
+        });
+        refused.into_iter().flatten().collect()
+    };
+    let mut left = delete(&Vec::from_iter(0..OBJECTS));
+    assert!(!left.is_empty(), "all deletions fitted, so nothing was tested");
+    let emptied = eventually("all are deleted", Duration::from_secs(600), || {
+        left = delete(&left);
+        let free = disk.free_bytes();
+        if left.is_empty() && free > 50 << 20 {
+            Ok(())
+        } else {
+            Err(format!("{} left, {free} free", left.len()))
+        }
+    });
+    emptied.unwrap_or_else(|why| panic!("{why}: {}", server.logs()));
+    assert!(!server.logs().contains("No space left"), "{}", server.logs());
 }
 
 /// A file system that is mounted on a directory. Dropping it unmounts it.

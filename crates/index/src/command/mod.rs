@@ -222,6 +222,19 @@ impl CommandBody {
         each_family!(self, command => command.adds_data(), guarded => guarded.adds_data())
     }
 
+    /// How many objects, versions or uploads it deletes at most.
+    pub fn deletions(&self) -> usize {
+        match self.unguarded() {
+            CommandBody::Object(ObjectCommand::DeleteObject(_))
+            | CommandBody::Upload(UploadCommand::AbortUpload(_)) => 1,
+            CommandBody::Version(VersionCommand::RemoveVersions(command)) => {
+                command.keys.iter().map(|key| key.versions.len()).sum()
+            }
+            CommandBody::Version(VersionCommand::ExpireObjects(command)) => command.objects.len(),
+            _ => 0,
+        }
+    }
+
     /// The lowest level of a group that takes it: a replica of an earlier release could not read it in the log.
     pub fn level(&self) -> FormatLevel {
         let level = each_family!(self, command => command.level(), guarded => guarded.level());

@@ -1,16 +1,19 @@
 //! Which commands a node takes: how many may wait, and which ones a nearly full disk has room for.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use esker_env::Clock as _;
-use esker_index::command::CommandBody;
+use esker_index::command::{CommandBody, ObjectCommand, VersionCommand};
+use esker_index::query::{GetBucket, QuerySpec as _};
 use esker_kv::Reserve;
 use esker_rpc::metadata::MetadataError;
-use esker_types::{FormatLevel, NodeId};
+use esker_types::{FormatLevel, NodeId, VersioningState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 
 use crate::membership::silence;
+use crate::node::ration::{FreeBytes, Ration};
 use crate::node::{Group, NotDone, Settings, Trace};
 
 /// What a log that can get no further segment keeps for deletions, in bytes.
@@ -24,6 +27,7 @@ pub(crate) struct Admission {
     places: Arc<Semaphore>,
     bytes: Arc<Semaphore>,
     bytes_max: usize,
+    ration: Arc<Mutex<Ration>>,
 }
 
 /// The place of a proposal that waits.
@@ -40,6 +44,7 @@ impl Admission {
             places: Arc::new(Semaphore::new(settings.proposals_max)),
             bytes: Arc::new(Semaphore::new(bytes_max)),
             bytes_max,
+            ration: Arc::new(Mutex::new(Ration::new(settings.garbage_grace))),
         }
     }
 
@@ -78,7 +83,37 @@ impl Group {
     /// Whether the disk of the log and the rows has space for a command of so many bytes. Neither may ever meet a
     /// full disk: they could not go on.
     pub(super) fn has_room_for(&self, body: &CommandBody, bytes: u64) -> bool {
-        (self.has_room_for_data() || !body.adds_data()) && self.has_room_for_entries(bytes)
+        (self.has_room_for_data() || !body.adds_data())
+            && (self.disk_free_bytes() >= self.reserve().deletion_floor() || body.deletions() == 0)
+            && (self.disk_free_bytes() >= self.reserve().marker_floor() || !self.only_adds_markers(body))
+            && self.has_room_for_entries(bytes)
+    }
+
+    fn only_adds_markers(&self, body: &CommandBody) -> bool {
+        let bucket = match body.unguarded() {
+            CommandBody::Object(ObjectCommand::DeleteObject(delete)) if delete.version.is_none() => {
+                delete.target.bucket
+            }
+            CommandBody::Version(VersionCommand::ExpireObjects(expire)) => expire.bucket,
+            _ => return false,
+        };
+        let found = GetBucket { bucket }.answer(&*self.rows().view());
+        matches!(found, Ok(Some(bucket)) if bucket.versioning == VersioningState::Enabled)
+    }
+
+    /// Whether so many deletions leave the room that it takes to free their space. If so, they count against the ration.
+    pub(super) fn admit_deletions(&self, count: usize, patience: Duration) -> bool {
+        let (free, reserve) = (self.disk_free_bytes(), self.reserve());
+        let known = if free > reserve.follower_floor() && self.depends_on_exhausted(patience) {
+            FreeBytes::Below(reserve.follower_floor())
+        } else {
+            FreeBytes::Exactly(free.min(reserve.0))
+        };
+        let mut ration = self.parts.admission.ration.lock().unwrap_or_else(PoisonError::into_inner);
+        if matches!(known, FreeBytes::Exactly(free) if free == reserve.0) {
+            ration.reset();
+        }
+        ration.admit(count as u64, known, Instant::now())
     }
 
     /// Whether there is space for entries that a leader has accepted.

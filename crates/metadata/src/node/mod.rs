@@ -15,6 +15,7 @@ mod observe;
 mod pause;
 mod propose;
 mod purge;
+mod ration;
 mod read;
 mod rebuild;
 mod remedy;

@@ -46,6 +46,10 @@ impl Group {
                 NotDone::NotLeader(Trace::None)
             });
         }
+        let deletions = command.body.deletions();
+        if deletions > 0 && !self.admit_deletions(deletions, self.silence_max() * LASTING_SILENCES) {
+            return Err(NotDone::Failed(MetadataError::Full));
+        }
         // What is left of the engine's room is for deletions and the cluster's own commands.
         if command.body.adds_data()
             && self.rows().engine().damage().is_some_and(|damage| damage.stops_compaction)

@@ -104,6 +104,8 @@ pub struct Settings {
     /// When the disk that holds log and rows has less than this left, in bytes, commands that add data are refused;
     /// below its [floor](esker_kv::Reserve::command_floor), all commands are, since rows that can't be written end the replica.
     pub disk_reserve_bytes: u64,
+    /// How long deleted data keeps its space. Below the reserve, deletions are rationed over this time.
+    pub garbage_grace: Duration,
     /// How many proposals may wait for their outcome; more are refused.
     pub proposals_max: usize,
     /// How many bytes they may have.
@@ -139,6 +141,7 @@ impl Settings {
             catch_up_idle_max: Duration::from_secs(60),
             read_timeout: Duration::from_secs(5),
             disk_reserve_bytes: 0,
+            garbage_grace: Duration::from_secs(3600),
             proposals_max: 4096,
             proposals_bytes_max: 64 << 20,
             membership_interval: Duration::from_millis(300),

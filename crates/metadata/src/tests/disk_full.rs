@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use esker_env::{SimDisk, SystemClock};
-use esker_index::command::{CommandBody, DeleteObject};
-use esker_kv::{MemoryEngine, Tombstones};
+use esker_index::command::{CommandBody, DeleteObject, ReclaimSteps};
+use esker_kv::{MemoryEngine, Reserve, Tombstones};
 use esker_rpc::metadata::MetadataError;
 use esker_rpc::testing::sample;
 use esker_types::BucketId;
@@ -63,6 +63,11 @@ async fn commands_are_refused_before_the_rows_meet_a_full_disk() {
     until(&client, true, || put(bucket, "more")).await;
     client.done(delete(bucket)).await;
     assert!(client.exists(bucket, "first").await);
+
+    // Garbage is still collected when deletions have to wait.
+    disk.limit_free_space(Reserve(RESERVE_BYTES).deletion_floor() - 1);
+    until(&client, true, || delete(bucket)).await;
+    let _outcome = client.propose(ReclaimSteps { steps: Vec::new() }.into()).await.expect("it has room");
 
     // Nearly all of it.
     disk.limit_free_space(RESERVE_BYTES / 16);
