@@ -98,7 +98,10 @@ impl Write {
         let alone = core.appending.lock().unwrap_or_else(PoisonError::into_inner);
         let written = encoded.iter().try_fold(0, |_, fragment| self.append(core, fragment))?;
         drop(alone);
-        self.start_writeback(written);
+        // A shard arrives at once, and its sync follows. Starting earlier would leave a tail, which takes a request of its own.
+        if !matches!((self.kind, end), (PutKind::Shard(_), FragmentKind::Last)) {
+            self.start_writeback(written);
+        }
         Ok(())
     }
 
