@@ -32,7 +32,7 @@ const STEP_BYTES: u64 = 64 << 10;
 /// A read of shards under way.
 pub(super) struct StripeRead {
     shards: Shards,
-    /// The runs that are left. The first is being read, and the second is opened shortly before it ends.
+    /// The runs that are left. The first is being read, and the second is opened shortly before it ends, at the latest.
     runs: VecDeque<Run>,
     is_degraded: bool,
 }
@@ -75,9 +75,13 @@ impl StripeRead {
     ) -> Result<StripeRead, StorageError> {
         let layout = layout_of(&record)?;
         let pieces = layout.pieces(range).ok_or(StorageError::OutOfRange)?;
-        let runs = pieces.map(|Piece { shard, range }| Run { shard, range, streams: Vec::new() }).collect();
+        let mut runs: VecDeque<Run> =
+            pieces.map(|Piece { shard, range }| Run { shard, range, streams: Vec::new() }).collect();
         let states = vec![ShardState::Usable; record.shards.len()];
         let shards = Shards { context, view, blob, record, coder: layout.coder(), states };
+        for run in runs.iter_mut().skip(1) {
+            run.streams.extend(shards.open_early(run));
+        }
         Ok(StripeRead { shards, runs, is_degraded: false })
     }
 
@@ -177,6 +181,26 @@ impl Shards {
         }
     }
 
+    /// Opens a later run's own shard if it is on a sound disk of this process, so that the disks read side by side. A stream from
+    /// another process would occupy its connection's window meanwhile.
+    fn open_early(&self, run: &Run) -> Option<ShardStream> {
+        let (context, shard) = (&self.context, self.record.shards[run.shard]);
+        if !context.nodes.is_near(shard.node)
+            || context.nodes.seems_down(&self.view, shard.node)
+            || context.slow.is_failing(shard.node)
+            || context.decode_ahead.available_permits() <= context.options.decode_ahead_bytes / 2
+        {
+            return None;
+        }
+        ShardStream::open(context, &self.view, run.shard, shard, run.range, Some(self.reserve(run)?)).ok()
+    }
+
+    /// Memory for one stream of the run, if the budget has it.
+    fn reserve(&self, run: &Run) -> Option<OwnedSemaphorePermit> {
+        let bytes = u32::try_from(run.range.length()).unwrap_or(u32::MAX).min(STREAM_BYTES_MAX);
+        Arc::clone(&self.context.decode_ahead).try_acquire_many_owned(bytes).ok()
+    }
+
     /// What to ask a shard for. The k streams of a decoded run can hold a whole blob for as long as their client takes, so
     /// they share a budget. Without it they advance a step at a time, since waiting would let slow clients stop all others.
     fn next_range(&self, run: &Run, number: usize) -> (ByteRange, Option<OwnedSemaphorePermit>) {
@@ -184,8 +208,7 @@ impl Shards {
         if number == run.shard || run.range.length() <= STEP_BYTES {
             return (run.range, None);
         }
-        let bytes = u32::try_from(run.range.length()).unwrap_or(u32::MAX).min(STREAM_BYTES_MAX);
-        let memory = Arc::clone(&self.context.decode_ahead).try_acquire_many_owned(bytes).ok();
+        let memory = self.reserve(run);
         let last = if memory.is_some() { last } else { (first + 1).next_multiple_of(STEP_BYTES) - 1 };
         (ByteRange { first, last }, memory)
     }

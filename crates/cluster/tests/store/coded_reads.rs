@@ -81,6 +81,27 @@ async fn the_next_shard_is_opened_shortly_before_it_is_needed_and_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_shard_on_a_disk_of_this_process_is_opened_at_once_within_half_of_the_budget() {
+    let options = ReadOptions { decode_ahead_bytes: 1_200_000, ..ReadOptions::default() };
+    let (world, info) =
+        (CodedWorld::reading_with(options).await, BlobInfo { blob: blob(1), length: 2 * 600_000 });
+    for node in [9, 10] {
+        world.index.topology.change(|topology| topology.nodes.push(record(NodeId(node), NodeState::Active)));
+    }
+    world.commit(blob(1), world.write_shards(info, "2+1", 8));
+    let opened = || world.node(9).seen(Call::Get).begun;
+    let paused = [world.open(info).await, world.open(info).await];
+    advance(Duration::from_secs(1)).await;
+    assert_eq!(opened(), 1);
+    drop(paused);
+    assert_eq!((world.read_all(info).await, opened()), (Ok(()), 2));
+    for fault in [Fault::Fail(0, corrupt()), Fault::Stall(0)] {
+        world.node(9).set(Call::Get, fault);
+        assert_eq!(world.read_all(info).await, Ok(()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn decoding_prefers_the_other_disks_of_this_process() {
     let world = CodedWorld::new().await;
     world.index.topology.change(|topology| topology.nodes.push(record(NodeId(9), NodeState::Active)));

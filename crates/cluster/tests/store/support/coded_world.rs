@@ -132,7 +132,7 @@ impl CodedWorld {
             topology.nodes = (1..=8).map(|id| record(NodeId(id), NodeState::Active)).collect();
             topology.placements = vec![sample::placement(0, 1, &[7, 8], &[])];
         });
-        let network = Network { sibling: Some(NodeId(9)), ..Network::new(9) };
+        let network = Network { sibling: Some(NodeId(9)), ..Network::new(10) };
         let (sender, tasks) = watch::channel(Vec::new());
         let worker: Arc<dyn StripeWorker> = Arc::new(RecordingWorker(sender));
         let slot = WorkerSlot::default();
