@@ -3,6 +3,7 @@
 use super::bodies::Bodies;
 use super::report::{Comparison, Figures};
 use super::stores::{Role, Setup, Store};
+use crate::client::connection::Connection;
 use crate::client::drive::{Until, Work};
 use crate::client::setup::spread;
 use crate::client::sign::Call;
@@ -15,6 +16,8 @@ const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 /// The most objects that GETs read.
 const OBJECTS_MAX: usize = 4096;
+/// The most keys on a page of a list.
+const PAGE_KEYS: u64 = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Request {
@@ -161,6 +164,13 @@ impl Load {
         }
         let get = |number| Call::get(read_path(number));
         store.subject(Work::new(&get)).run(self.clients, each_once).await?;
+        if matches!(self.request, Request::List | Request::UncachedList) {
+            let page = Connection::open(store.processes[0].s3()).await?.call(&first_page(), &[200]).await?;
+            let (keys, expected) = (page.elements("Key").len() as u64, self.objects(cx).min(PAGE_KEYS));
+            if keys != expected {
+                return Err(RunError::Wrong(format!("a list has {keys} keys instead of {expected}")));
+            }
+        }
         store.settle().await
     }
 
@@ -173,7 +183,7 @@ impl Load {
         // The factor is a prime above any number of objects, so each object comes once before any comes again.
         let get = |number: u64| Call::get(read_path(number * 104_729 % objects));
         let reader = store.subject(Work { length: Some(self.size as u64), ..Work::new(&get) });
-        let list = |_| Call::get("/bench").query("list-type=2&prefix=read-");
+        let list = |_| first_page();
         let turn = match self.request {
             Request::List => store.subject(Work::new(&list)).turn(cx, self.clients).await?,
             Request::UncachedList => {
@@ -190,6 +200,10 @@ impl Load {
         store.settle().await?;
         Ok(turn.sample)
     }
+}
+
+fn first_page() -> Call {
+    Call::get("/bench").query("list-type=2&prefix=read-")
 }
 
 fn read_path(number: u64) -> String {

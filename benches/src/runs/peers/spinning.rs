@@ -22,7 +22,8 @@ pub(super) fn caveat() -> String {
         if is_v1() { " Cgroup v1 throttles neither ext4's journal nor background writeback." } else { "" };
     format!(
         "The spinning disks were emulated: {DISKS} loop devices, each throttled to {REQUESTS_PER_SECOND} IO/s and {megabytes} MB/s, \
-         at 4+2. Esker also had three unthrottled index disks; MinIO had no SSD.{exempt}\n"
+         at 4+2. Esker also had three unthrottled index disks; MinIO had no SSD. Uncached loads leave a store's own caches warm, \
+         and the listed rows fit into Esker's.{exempt}\n"
     )
 }
 
