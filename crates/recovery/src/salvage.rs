@@ -29,12 +29,17 @@ use hyper::body::Bytes;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 const BLOBS_PER_PAGE: usize = 1000;
 const NEXT_IF_DIVERGED: &str = "This node has writes that its cluster lacks, so leave the other nodes running. Check this very \
     backup, with `esker restore`, --check and --backup, before you restore it to a spare server. The steps are under \
     \"After restoring a machine\" in docs/operations.md.\n";
+
+const NEXT_WITHOUT_INDEX: &str = "No disk had the index, so this backup has data without names, and `esker restore` prefers any \
+    other. Salvage all other servers into the same repository. If none has the index, restore the last salvage to a second store, \
+    by giving its name with --backup.\n";
 
 const NEXT: &str = "Salvage all other surviving nodes into the same repository. `esker restore` then says what is missing.\n";
 
@@ -70,16 +75,27 @@ impl Salvage {
         let repository = self.location.open(Check::Content, host).await?;
         let nodes = StoppedNode::all(&settings, world)?;
         let mut run = Run { repository: &repository, world, stores: Vec::new(), rebuilt: Vec::new() };
-        let (mut saved, mut corrupt) = (Vec::new(), Vec::new());
+        let (mut saved, mut corrupt, mut skipped_index) = (Vec::new(), Vec::new(), None);
         for node in &nodes {
             match open_if_sound(node, &nodes, world) {
                 Ok(Some(opened)) => saved.push((node, run.copy(node, opened).await?)),
                 Ok(None) => corrupt.push(node),
-                Err(error) if settings.disks.is_some() => skip(node.dir.path(), &error),
+                Err(error) if settings.disks.is_some() => {
+                    skip(node.dir.path(), &error);
+                    skipped_index = skipped_index.or(node.has_replica.then(|| node.dir.path().display()));
+                }
                 Err(error) => return Err(error),
             }
         }
-        if settings.disks.is_some() && corrupt.is_empty() && saved.iter().all(|(_, it)| it.backup.is_none()) {
+        let lacks_index =
+            settings.disks.is_some() && corrupt.is_empty() && saved.iter().all(|(_, it)| it.backup.is_none());
+        if lacks_index {
+            if let Some(path) = skipped_index {
+                run.close().await?;
+                return Err(BackupError::Refused(format!(
+                    "no index was saved, because {path} was skipped. Mend that, or leave it out to do without the names"
+                )));
+            }
             corrupt.extend(saved.iter().map(|(node, _)| *node).find(|node| !node.has_replica));
         }
         // Last, so that a repair can give a name to the data of all other disks.
@@ -90,11 +106,17 @@ impl Salvage {
         let has_diverged = |node: &StoppedNode| {
             matches!(esker_node::diverged::check(&*world.disk, &node.dir), Err(StartError::Diverged { .. }))
         };
-        let next = if nodes.iter().any(has_diverged) { NEXT_IF_DIVERGED } else { NEXT };
+        let next = if nodes.iter().any(has_diverged) {
+            NEXT_IF_DIVERGED
+        } else if lacks_index {
+            NEXT_WITHOUT_INDEX
+        } else {
+            NEXT
+        };
         let (text, document) = match &saved[..] {
             [] => return Err(BackupError::Refused("none of the disks can be read".to_owned())),
             [(_, only)] if settings.disks.is_none() => only.describe(),
-            disks => describe_disks(disks),
+            disks => describe_disks(disks, settings.disks.as_ref().map_or(&[][..], |given| &given.paths[..])),
         };
         Ok(esker_cli::Report::indented(text + next, &document).output(format))
     }
@@ -160,7 +182,13 @@ impl Run<'_> {
     async fn repair(&mut self, node: &StoppedNode) -> Result<Salvaged, BackupError> {
         let (repository, cluster, mut saved) =
             (self.repository, node.dir.identity().cluster, Salvaged::default());
-        let (mut shards, coded_ends) = (repository.count_shards().await?, repository.coded_ends().await?);
+        let mut shards = repository.count_shards().await?;
+        let coded_ends =
+            if node.has_replica { repository.coded_ends().await? } else { repository.all_ends().await? };
+        if !node.has_replica {
+            // A restore takes one index, so the last run names what all runs have saved, and must outrank them.
+            shards += coded_ends.iter().map(|(blob, _)| u64::from(blob.chunk) + 1).sum::<u64>();
+        }
         let repaired = self.rebuilt.iter().filter_map(|rebuilt| rebuilt.storage.as_ref());
         let siblings = self.stores.iter().chain(repaired).cloned().collect();
         let rebuilt =
@@ -199,14 +227,18 @@ impl Run<'_> {
     }
 }
 
-fn describe_disks(disks: &[(&StoppedNode, Salvaged)]) -> (String, Value) {
+fn describe_disks(disks: &[(&StoppedNode, Salvaged)], given: &[PathBuf]) -> (String, Value) {
     let describe = |(node, saved): &(&StoppedNode, Salvaged)| {
         let (path, (text, mut document)) = (node.dir.path().display(), saved.describe());
         document["path"] = path.to_string().into();
         (format!("{path}:\n{text}"), document)
     };
-    let (text, documents): (String, Vec<Value>) = disks.iter().map(describe).unzip();
-    (text, json!({ "disks": documents }))
+    let (mut text, documents): (String, Vec<Value>) = disks.iter().map(describe).unzip();
+    let skipped =
+        given.iter().filter(|path| disks.iter().all(|(node, _)| node.settings.data_dirs.system != **path));
+    let skipped: Vec<String> = skipped.map(|path| path.display().to_string()).collect();
+    text.extend(skipped.iter().map(|path| format!("{path} was skipped.\n")));
+    (text, json!({ "disks": documents, "skipped": skipped }))
 }
 
 /// What was saved. A node has only the parts of its roles.

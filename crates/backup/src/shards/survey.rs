@@ -6,6 +6,12 @@ use esker_types::{BlobId, DataId};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeMap;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Coded,
+    All,
+}
+
 impl Repository {
     /// How many shards it has.
     pub async fn count_shards(&self) -> Result<u64, Error> {
@@ -20,6 +26,15 @@ impl Repository {
 
     /// For all data that has a shard: its last blob, with that blob's length.
     pub async fn coded_ends(&self) -> Result<Vec<(BlobId, u64)>, Error> {
+        self.ends(Scope::Coded).await
+    }
+
+    /// The same for all data.
+    pub async fn all_ends(&self) -> Result<Vec<(BlobId, u64)>, Error> {
+        self.ends(Scope::All).await
+    }
+
+    async fn ends(&self, scope: Scope) -> Result<Vec<(BlobId, u64)>, Error> {
         let mut ends = Vec::new();
         for folder in 0..=u8::MAX {
             let (names, mut coded) =
@@ -31,8 +46,10 @@ impl Repository {
             }
             // A last blob may be too short to be coded.
             for name in &names {
-                if let Some(blob) = file::parse_blob_name(name) {
-                    coded.entry(blob.data).and_modify(|files| files.push((blob, name)));
+                if let Some(blob) = file::parse_blob_name(name)
+                    && (scope == Scope::All || coded.contains_key(&blob.data))
+                {
+                    coded.entry(blob.data).or_default().push((blob, name));
                 }
             }
             let mut found =

@@ -113,6 +113,7 @@ impl Rebuilt {
         if wal.is_none() && !siblings.is_empty() {
             // Its blobs may be all that is left of a group.
             all_blobs().try_for_each(|blob| blob.map(|(blob, _)| _ = further.insert(blob.data.group())))?;
+            further.extend(coded_ends.iter().map(|(blob, _)| blob.data.group()));
             further.remove(&GroupId::DIRECTORY);
         }
         let trailer = |shard, length| runtime.block_on(blob_of_shard(storage.as_ref()?, shard, length));
