@@ -88,7 +88,12 @@ pub(super) fn complete(view: &ClusterView, mut disks: Vec<ServerDisk>) -> Vec<Se
         let known = node_at(view, &disk.address).map(|node| node.to_string());
         // The view may be a moment older than a replacement, and then shows the old node with all its data.
         if disk.state == ServerDiskState::Running && disk.node != known {
-            disk.state = ServerDiskState::Starting;
+            // A node learns of its own removal a little later.
+            let has_left = view
+                .nodes()
+                .iter()
+                .any(|(node, record)| !record.takes_part() && disk.node == Some(node.to_string()));
+            disk.state = if has_left { ServerDiskState::Removed } else { ServerDiskState::Starting };
         }
         if disk.state == ServerDiskState::Removed && known.is_some() && disk.node != known {
             (disk.state, disk.reason) = (ServerDiskState::Failed, REPLACED.to_owned());
@@ -213,8 +218,10 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
             ),
             _ => (" is empty, and".to_owned(), "make sure that an empty disk is mounted there"),
         };
+        // A path that was mistyped never was.
+        let not = if disk.reason == crate::disks::plan::MISSING { "not" } else { "no longer" };
         Some(format!(
-            "{kind} {address}{what} is no longer part of the cluster: take it out of {flag}, or {remedy} and run: esker admin \
+            "{kind} {address}{what} is {not} part of the cluster: take it out of {flag}, or {remedy} and run: esker admin \
              disk replace {address}"
         ))
     };

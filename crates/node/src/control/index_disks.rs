@@ -76,7 +76,15 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
         let when = if beside(status, disk).any(runs) { "" } else { "once an index disk runs, " };
         format!("data disk {} keeps its blob index on itself, which is slower: {when}restart the server to move it", disk.address)
     });
-    nearly_full.chain(self_indexed).collect()
+    let leaving = status.disks.iter().filter(|disk| runs(disk)).filter_map(|disk| {
+        let used = beside(status, disk)
+            .find(|it| it.state == ServerDiskState::Removed && disk.blob_index.as_ref() == Some(&it.path))?;
+        Some(format!(
+            "data disk {} has yet to move its blob index: keep {} mounted until then",
+            disk.address, used.path
+        ))
+    });
+    nearly_full.chain(self_indexed).chain(leaving).collect()
 }
 
 /// The warning, while data disks still have the index although their server has index disks.

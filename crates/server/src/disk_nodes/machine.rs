@@ -18,11 +18,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// How long data disks wait for an index disk that is open, but has not started.
 const INDEX_DISK_START: Duration = Duration::from_secs(10);
+/// How long a data disk that has restarted takes to be used again.
+const SETTLING: Duration = Duration::from_secs(5);
 
 /// The process, as its disks' nodes and their supervisors see it.
 pub(super) struct Machine {
@@ -38,6 +40,8 @@ pub(super) struct Machine {
     pub(super) surveys: watch::Sender<Vec<Survey>>,
     pub(super) known: watch::Sender<KnownDisks>,
     pub(super) assignment: watch::Sender<Assignment>,
+    /// Held by the data disk that is the next to leave a removed index disk.
+    pub(super) departure: tokio::sync::Mutex<()>,
     pub(super) waiting: Arc<Waiting>,
     /// The root keys of a store that has none, the same on whichever disk notices first.
     pub(super) new_keys: RootKeys,
@@ -67,7 +71,10 @@ impl Machine {
 
     pub(super) fn set_state(&self, disk: usize, state: DiskState) {
         if !state.is_active() {
-            self.assignment.send_modify(|assignment| _ = assignment.open.remove(&disk));
+            self.assignment.send_modify(|assignment| {
+                let node = assignment.open.remove(&disk);
+                assignment.removed.extend(node.filter(|_| state == DiskState::Removed));
+            });
         }
         self.states.send_modify(|states| states[disk].state = state);
     }
@@ -120,6 +127,20 @@ impl Machine {
         let Some(IndexDisk { node, .. }) = index_disk else { return std::future::pending().await };
         // The machine has a sender.
         let _ = self.assignment.subscribe().wait_for(|it| it.open.values().all(|open| open != node)).await;
+    }
+
+    /// Waits until a data disk has to leave its index disk. A removed one still works, so its data disks re-index one at a time.
+    pub(super) async fn await_departure(&self, disk: usize, index_disk: Option<&IndexDisk>) {
+        self.await_loss(index_disk).await;
+        let is_removed = index_disk.is_some_and(|it| self.assignment.borrow().removed.contains(&it.node));
+        if is_removed && self.status(disk).state == DiskState::Running {
+            let _turn = self.departure.lock().await;
+            let is_away = |other: &DiskStatus| !other.is_index_disk && other.state == DiskState::Starting;
+            // The machine has a sender.
+            let _ = self.states.subscribe().wait_for(|all| !all.iter().any(is_away)).await;
+            sleep(SETTLING).await;
+            self.set_state(disk, DiskState::Starting);
+        }
     }
 
     /// Whether a node has left, or keeps its blob index elsewhere than on this index disk.

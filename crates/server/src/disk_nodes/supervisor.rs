@@ -87,10 +87,10 @@ impl Supervisor {
 
     /// Runs a node to its end; none if its index disk ended first, or with it.
     async fn run_beside(&mut self, index_disk: Option<&IndexDisk>, occasion: Occasion) -> Option<End> {
-        let machine = self.machine.clone();
+        let (machine, disk) = (self.machine.clone(), self.disk);
         let end = tokio::select! {
             end = self.run_node(occasion, index_disk.cloned()) => end,
-            () = machine.await_loss(index_disk) => return None,
+            () = machine.await_departure(disk, index_disk) => return None,
         };
         let is_suspect = index_disk.is_some() && matches!(end, End::Failed(_));
         let has_ended = is_suspect && timeout(INDEX_DISK_DELAY, machine.await_loss(index_disk)).await.is_ok();
