@@ -191,7 +191,10 @@ fn main() -> ExitCode {
 
 /// The settings, with all files read that they name.
 fn check_config(given: SettingsSource, config: Option<&Path>) -> Result<Settings, start_error::StartError> {
-    let settings = Settings::load(given, config)?;
+    let mut settings = Settings::load(given, config)?;
+    if let Some(disks) = &settings.node.disks {
+        settings.remarks.extend(disk_nodes::check_paths(&settings.node, disks)?);
+    }
     settings.server_tls(Arc::new(OsDisk), clock::clock())?;
     Ok(settings)
 }

@@ -6,7 +6,7 @@ use e2e::cluster::{Cluster, Node, Options, PATIENCE};
 use e2e::digest::sha256_hex;
 use e2e::index_files::{corrupt_table, rotate_journal};
 use e2e::program::{esker_aws, run};
-use e2e::server::scratch_dir;
+use e2e::server::{esker, scratch_dir};
 use e2e::wait::eventually;
 use e2e::{contents, http, payload, sdk};
 use std::collections::BTreeMap;
@@ -213,6 +213,9 @@ async fn a_server_adopts_one_index_disk_and_then_three_without_moving_data() {
         let refusal = run(&mut node.command(&["server"])).failure();
         assert!(refusal.contains(because), "{refusal}");
     }
+    node.set_disks(4);
+    let refusal = run(node.command(&["server"]).arg("--index-disk").arg(node.disk(77))).failure();
+    assert!(refusal.contains("the new index disk"), "{refusal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -324,7 +327,15 @@ async fn the_index_returns_to_the_data_disks_and_a_removed_index_disk_gets_no_bl
     assert!(files(&cluster.node(0).disk(7).join("blob-indexes")).is_empty(), "{}", cluster.node(0).logs());
 
     for disk in [6, 5] {
-        remove(&cluster, disk, 4);
+        // Each has several blob indexes, and two missing data disks would fail uploads.
+        std::thread::scope(|scope| {
+            let removal = scope.spawn(|| remove(&cluster, disk, 4));
+            while !removal.is_finished() {
+                let Ok(status) = cluster.status(0) else { continue };
+                let disks = status.value()["disks"].as_array().into_iter().flatten();
+                assert!(disks.filter(|it| it["state"] == "starting").count() <= 1, "{status}");
+            }
+        });
         cluster.await_served(&bucket.name).await;
         versions.extend(write(&bucket).await);
     }
@@ -461,4 +472,46 @@ async fn a_whole_server_is_salvaged_with_its_index_with_a_corrupt_one_and_withou
     assert_eq!(restored().await, 16);
     destroy(node, 5);
     assert_eq!(restored().await, 16);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: other tests salvage single disks"]
+async fn without_an_index_the_last_salvage_names_the_data_of_all_earlier_ones() {
+    let options = Options::nodes(1).node_per_disk(2).index_disks(1).erasure("off");
+    let (mut old, folder) = (Cluster::start(options.args(&["--replicas", "1"])), scratch_dir());
+    let versions = write(&Bucket::create(old.node(0), State::Enabled).await).await;
+    stop(&mut old);
+    let repository = folder.path().to_string_lossy();
+    for disk in [1, 2] {
+        let said =
+            run(esker().args(["salvage", &repository, "--disk"]).arg(old.node(0).disk(disk))).success();
+        assert!(said.contains("No disk had the index"), "{said}");
+    }
+    let mut new = Cluster::stopped_alone(Options::nodes(0));
+    run(&mut new.node(0).command(&["restore", &repository, "--accept-data-loss"])).success();
+    new.node_mut(0).start();
+    new.await_ready();
+    let found = contents::seen(&sdk::patient_client(new.node(0))).await.to_string();
+    assert_eq!(versions.iter().filter(|(_, body)| found.contains(&sha256_hex(body))).count(), 16);
+
+    fs::create_dir(old.node(0).disk(3).join("recovered")).expect("the mark of an interrupted recovery");
+    assert!(
+        run(&mut old.node(0).command(&["salvage", &repository])).failure().contains("no index was saved")
+    );
+}
+
+#[test]
+fn settings_that_the_disks_rule_out_are_refused() {
+    let (cluster, folder) = (Cluster::stopped_alone(Options::nodes(0).node_per_disk(4)), scratch_dir());
+    let file = folder.path().join("file").display().to_string();
+    fs::write(&file, "index_disk = 'a,b'").expect("it is ours");
+    for (args, because) in [
+        (&["--check-config", "--erasure", "4+2"][..], "each --disk is a node"),
+        (&["--check-config", "--index-disk", &file], "not a directory"),
+        (&["--check-config", "--config", &file], "as a list"),
+        (&["--hold-upgrade"], "format level 5"),
+    ] {
+        let refusal = run(cluster.node(0).command(&["server"]).args(args)).failure();
+        assert!(refusal.contains(because), "{refusal}");
+    }
 }

@@ -4,6 +4,7 @@ use esker_env::{DiskResult, OsDisk};
 use esker_node::damaged_log::has_files;
 use esker_node::disks::DiskState;
 use esker_node::disks::survey::{Content, HANG_SECONDS, Survey};
+use esker_node::settings::UpgradeEnd;
 use esker_node::{blob_index, replica};
 use esker_types::{FormatLevel, NodeId};
 use std::collections::BTreeMap;
@@ -43,6 +44,7 @@ pub(super) struct Layout<'a> {
     pub(super) data_disks: usize,
     /// Whether other processes can reach this one.
     pub(super) is_reachable: bool,
+    pub(super) upgrade: UpgradeEnd,
 }
 
 impl Layout<'_> {
@@ -59,7 +61,7 @@ impl Layout<'_> {
 
     /// Why the process must not start, if so.
     pub(super) fn check(&self) -> Result<(), String> {
-        let Layout { surveys, states, holdings, data_disks, is_reachable } = *self;
+        let Layout { surveys, states, holdings, data_disks, is_reachable, upgrade } = *self;
         let (index_disks, path) = (data_disks..surveys.len(), |disk: usize| surveys[disk].path.display());
         let members = || (0..surveys.len()).filter(|disk| surveys[*disk].cluster().is_some());
         if let Some(disk) = index_disks.clone().find(|disk| holdings[*disk].has_segments) {
@@ -79,11 +81,13 @@ impl Layout<'_> {
         }
         let is_adoption = !index_disks.is_empty()
             && members().all(|disk| disk < data_disks && holdings[disk].index_disk.is_none());
-        if !is_adoption {
-            return Ok(());
-        }
-        // The index would otherwise end up on fewer disks than the operator has asked for.
-        if let Some(disk) = index_disks.clone().find(|disk| matches!(states[*disk], DiskState::Failed(_))) {
+        // The index would otherwise end up on fewer disks than the operator has asked for, and a mistyped path would move blob indexes.
+        let is_new = |disk: &usize| {
+            is_adoption || surveys.iter().all(|it| !it.known.paths.contains(&surveys[*disk].path))
+        };
+        if let Some(disk) =
+            index_disks.filter(is_new).find(|disk| matches!(states[*disk], DiskState::Failed(_)))
+        {
             return Err(format!("the new index disk {} {}", path(disk), states[disk]));
         }
         let level = |survey: &Survey| match survey.content {
@@ -91,10 +95,14 @@ impl Layout<'_> {
             _ => None,
         };
         match surveys.iter().filter_map(level).max() {
-            Some(FormatLevel::Five) if is_reachable => {
+            Some(FormatLevel::Five) if is_adoption && is_reachable => {
                 Err("--index-disk needs format level 6: start without it, and run esker admin upgrade finish"
                     .to_owned())
             }
+            level if upgrade == UpgradeEnd::Held && level < Some(FormatLevel::Five) => Err(
+                "hold_upgrade goes with --disk only for a store at format level 5 or later: start without it"
+                    .to_owned(),
+            ),
             _ => Ok(()),
         }
     }
@@ -108,7 +116,7 @@ pub(super) struct Assignment {
     /// For each data disk, the node of the index disk that it uses or last used.
     pub(super) used: Vec<Option<NodeId>>,
     /// These are never chosen.
-    removed: Vec<NodeId>,
+    pub(super) removed: Vec<NodeId>,
 }
 
 impl Assignment {

@@ -13,6 +13,7 @@ use esker_cluster::{
     DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
     TopologyWatcher,
 };
+use esker_env::OsDisk;
 use esker_node::disks::known_disks::KnownDisks;
 use esker_node::disks::plan::{self, Plan, Rules};
 use esker_node::disks::survey::Survey;
@@ -28,6 +29,7 @@ use esker_node::start_error::StartError;
 use esker_node::started_node::KeyReport;
 use esker_rpc::Proposer;
 use esker_rpc::transport::{Listener, Switchboard};
+use esker_storage::DataDir;
 use esker_types::{ClusterId, ClusterSettings, NodeId};
 use futures::future::join_all;
 use index_disks::{Assignment, Holdings, Layout};
@@ -91,8 +93,14 @@ impl DiskNodes {
         let (holdings, data_disks) =
             (join_all(surveys.iter().map(Holdings::of)).await, disks.data_disks().len());
         let is_reachable = endpoint.is_some();
-        let layout =
-            Layout { surveys: &surveys, states: &states, holdings: &holdings, data_disks, is_reachable };
+        let layout = Layout {
+            surveys: &surveys,
+            states: &states,
+            holdings: &holdings,
+            data_disks,
+            is_reachable,
+            upgrade: settings.upgrade,
+        };
         layout.check().map_err(StartError::Disk)?;
         let assignment = Assignment::new(&holdings[..data_disks], layout.removed_index_disks());
         // A new data disk waits for the index disks. Until it has a node, a restart must not take it for one that is unmounted.
@@ -141,6 +149,7 @@ impl DiskNodes {
             surveys: watch::Sender::new(surveys),
             known: watch::Sender::new(known),
             assignment: watch::Sender::new(assignment),
+            departure: tokio::sync::Mutex::default(),
             waiting,
             new_keys: root::random_keys(&*world.random),
             kept_keys: watch::Sender::default(),
@@ -245,6 +254,28 @@ impl DiskNodes {
         self.machine.closing.cancel();
         join_all(self.supervisors).await.into_iter().try_for_each(|closed| closed?)
     }
+}
+
+/// Finds the mistakes that show without opening a disk, whose server may be running. Returns remarks.
+pub(crate) fn check_paths(settings: &Settings, disks: &Disks) -> Result<Vec<String>, StartError> {
+    let mut remarks = Vec::new();
+    for path in disks.paths.iter().filter(|path| !path.is_dir()) {
+        let name = path.display().to_string();
+        if path.exists() {
+            return Err(StartError::Disk(format!("{name} is not a directory")));
+        } else if name.contains(',') {
+            return Err(StartError::Disk(format!(
+                "{name} does not exist. In the file, write several disks as a list: ['a', 'b']"
+            )));
+        }
+        remarks.push(format!("the disk {name} does not exist"));
+    }
+    let is_new = disks.paths.iter().all(|path| matches!(DataDir::has_data(&OsDisk, path), Ok(false)));
+    if is_new && settings.cluster.endpoint.is_none() {
+        esker_node::first_code::check(&settings.cluster, disks.data_disks().len())
+            .map_err(StartError::Erasure)?;
+    }
+    Ok(remarks)
 }
 
 /// Refuses to run one disk of several as a store of its own, which could never elect a leader.

@@ -33,7 +33,7 @@ pub(super) fn complete(
         }
         return Ok(None);
     }
-    check_others(given, cluster)?;
+    check_others(cluster)?;
     // Several data directories are one node, which has yet to be split.
     let unsplit = if given.data_dir.len() > 1 { given.data_dir.as_slice() } else { &[] };
     let mut paths: Vec<PathBuf> = Vec::new();
@@ -82,16 +82,17 @@ fn add_index_disks(
         _ if !cluster.roles.has(NodeRole::Metadata) => {
             Err("needs the metadata role: add it to roles".to_owned())
         }
+        _ if given.hold_upgrade == Some(true) => {
+            Err("can't be combined with hold_upgrade: no earlier release can use index disks".to_owned())
+        }
         count => Ok(count),
     }
 }
 
 /// Refuses the settings that don't go with `--disk`.
-fn check_others(given: &SettingsSource, cluster: &ClusterSettings) -> Result<(), SettingsError> {
+fn check_others(cluster: &ClusterSettings) -> Result<(), SettingsError> {
     let why = if cluster.beginning == Beginning::AwaitJoin {
         "can't be combined with await_join: name a member of the cluster with join"
-    } else if given.hold_upgrade == Some(true) {
-        "can't be combined with hold_upgrade: no earlier release can use such disks"
     } else if !cluster.roles.has(NodeRole::Storage) {
         "needs the storage role: give data_dir to a node without it"
     } else {
@@ -212,7 +213,7 @@ mod tests {
             ("disk = '/d'\nindex_disk = '/s'\ndata_dir = ['/e', '/f']", "split-disks"),
             ("disk = '/d'\ndata_dir = '/e'", "combined with a single data_dir"),
             ("disk = '/f'\ndata_dir = ['/e', '/f']", "/f is given twice"),
-            ("disk = '/d'\nhold_upgrade = true", "combined with hold_upgrade"),
+            ("disk = '/d'\nindex_disk = '/s'\nhold_upgrade = true", "combined with hold_upgrade"),
         ] {
             let error = paths(text).expect_err(text);
             assert!(error.contains(because), "{text}: {error}");
