@@ -5,7 +5,7 @@ use crate::view::ClusterView;
 use esker_rpc::index_disks::{server_of, superseded};
 use esker_types::{NodeId, NodeInfo, NodeRole, NodeState};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Updates what each node keeps free. A replica may become as large as the largest one, which includes those of failed disks.
 pub(crate) fn set_room_aside(view: &ClusterView, nodes: &mut BTreeMap<NodeId, NodeLiveness>) {
@@ -13,12 +13,21 @@ pub(crate) fn set_room_aside(view: &ClusterView, nodes: &mut BTreeMap<NodeId, No
         |signs: &NodeLiveness| signs.usage.as_ref().map_or(0, |usage| usage.tenants.index_bytes);
     let largest = nodes.values().map(index_bytes).max().unwrap_or(0);
     let superseded = superseded(view.nodes());
+    let holds = |info: &NodeInfo| info.roles.has(NodeRole::Metadata);
+    // The other servers were started without the metadata role.
+    let holding = view.nodes().iter().filter(|(_, record)| record.takes_part() && holds(&record.info));
+    let holding: BTreeSet<&str> = holding.filter_map(|(_, record)| server_of(&record.info.address)).collect();
+    // Rebuilding groups that take no uploads matters more than a further failure.
+    let is_up = |node| view.present(node).is_some() && !nodes.get(&node).is_some_and(NodeLiveness::is_down);
+    let is_emergency = largest > 0 && view.unwritable(is_up) > 0;
     let mut servers = BTreeMap::<&str, Vec<(&NodeInfo, &mut NodeLiveness)>>::new();
     for (node, signs) in nodes {
         (signs.aside_bytes, signs.aside_later_bytes) = (0, 0);
         if let Some(record) = view.node(*node)
             && let Some(server) = server_of(&record.info.address)
             && record.state == NodeState::Active
+            && holding.contains(server)
+            && (holds(&record.info) || !is_emergency)
             && !signs.is_down()
             && !superseded.contains(node)
         {
@@ -27,7 +36,6 @@ pub(crate) fn set_room_aside(view: &ClusterView, nodes: &mut BTreeMap<NodeId, No
     }
     // As many as voters may fail. Every server has them, since it may also take the place of another server.
     let heirs = usize::from(view.settings().voters.get() / 2).max(1);
-    let holds = |info: &NodeInfo| info.roles.has(NodeRole::Metadata);
     for mut disks in servers.into_values() {
         // The order in which disks decide to take a replica (`node/src/replica/share.rs`).
         disks.sort_by_key(|(info, signs)| (!holds(info), signs.is_full(), Reverse(info.weight)));
@@ -50,7 +58,7 @@ mod tests {
     use esker_types::NodeRoles;
 
     /// The room, now and in promises, of disks with 1,000 bytes and replicas of these sizes.
-    fn rooms(replicas: [u64; 6], failed: Option<u64>) -> (Vec<u64>, Vec<u64>) {
+    fn rooms(replicas: [u64; 6], failed: &[u64]) -> (Vec<u64>, Vec<u64>) {
         let (mut records, mut nodes) = (Vec::new(), BTreeMap::new());
         for (id, index_bytes) in (0..).zip(replicas) {
             let (node, mut record) = sample::node(id, NodeState::Active, &format!("a:1/{id}"), "a");
@@ -67,10 +75,13 @@ mod tests {
             });
             nodes.insert(
                 node,
-                NodeLiveness { usage, disk_failed: failed == Some(id), ..NodeLiveness::default() },
+                NodeLiveness { usage, disk_failed: failed.contains(&id), ..NodeLiveness::default() },
             );
         }
-        set_room_aside(&ClusterView::new(sample::topology(records, [])), &mut nodes);
+        set_room_aside(
+            &ClusterView::new(sample::topology(records, [sample::placement(0, 1, &[0, 1, 2], &[])])),
+            &mut nodes,
+        );
         nodes
             .into_values()
             .map(|it| (it.room().unwrap().free_bytes, it.after_failures().room().unwrap().size_bytes))
@@ -79,12 +90,17 @@ mod tests {
 
     #[test]
     fn a_takeover_leaves_every_disk_the_room_that_was_promised() {
-        let (now, promised) = rooms([300, 300, 300, 0, 0, 0], None);
+        let (now, promised) = rooms([300, 300, 300, 0, 0, 0], &[]);
         assert_eq!(now, [700, 700, 700, 700, 1000, 1000]);
         assert_eq!(promised, [700, 700, 700, 700, 700, 1000]);
-        assert_eq!(rooms([300, 300, 300, 0, 0, 0], Some(0)).0, now);
+        assert_eq!(rooms([300, 300, 300, 0, 0, 0], &[0]).0, now);
         for received in [100, 300] {
-            assert_eq!(rooms([300, 300, 300, received, 0, 0], Some(0)).0, promised);
+            assert_eq!(rooms([300, 300, 300, received, 0, 0], &[0]).0, promised);
         }
+    }
+
+    #[test]
+    fn a_group_without_a_quorum_may_take_the_room_of_the_next_heir() {
+        assert_eq!(rooms([300, 300, 300, 100, 0, 0], &[0, 1]).0[3..], [700, 1000, 1000]);
     }
 }

@@ -374,9 +374,9 @@ impl NodeControl {
             let (erasure, liveness) = (self.erasure_status().await?, &self.member()?.census.liveness);
             shards::drain(&view, &erasure, node, &absent)?;
             Intent::Drain(node).check_room(&view, &erasure, &|other| liveness.of(other))?;
-            // An index disk that has failed loses nothing by its drain, and data disks have room set aside for one another's.
-            if !absent.contains(&node) && !view.storage_nodes().contains(&node) {
-                let index_bytes = self.member()?.report.space().index_bytes().await.unwrap_or(0);
+            // Data disks have room set aside for one another's replicas, but not for an index disk's.
+            if !view.storage_nodes().contains(&node) {
+                let index_bytes = self.largest_index_bytes(self.member()?, &view).await;
                 Intent::Drain(node).check_index_room(&view, index_bytes, &|other| liveness.of(other))?;
             }
         }

@@ -64,6 +64,8 @@ pub struct DisksNeeded {
 pub struct IndexSpace {
     pub capacity_bytes: u64,
     pub free_bytes: u64,
+    /// Its log and rows, without the blob indexes of data disks. 0 if they could not be measured.
+    pub index_bytes: u64,
     /// Whether only its reserve is left.
     pub full: bool,
     /// When that will be, at its mean growth of the last week. Rounded down; none without growth.

@@ -56,7 +56,8 @@ impl Intent {
                 && !holds(view, *node)
             {
                 return Err(ControlError::Refused(format!(
-                    "disk {} would take over the index, which needs {}, but has room for only {}. Add a disk, or delete data first",
+                    "disk {} would take over the index, which needs {}, but has room for only {}. \
+                     Add or replace an index disk, or delete data first",
                     record.info.address,
                     bytes(index_bytes),
                     bytes(room.free_bytes)
@@ -76,8 +77,11 @@ impl Intent {
     ) -> Result<(), ControlError> {
         let changed = self.applied_to(view);
         let later = |node| match self {
-            Intent::Drain(_) => liveness(node).map(NodeLiveness::after_failures),
-            Intent::Convert { .. } => liveness(node),
+            // Only a working disk has a replica of the index, or room for one, to pass on.
+            Intent::Drain(drained) if liveness(drained).is_some_and(|it| !it.is_down()) => {
+                liveness(node).map(NodeLiveness::after_failures)
+            }
+            _ => liveness(node),
         };
         let Some((before, mut after)) =
             room::store(view, liveness, erasure).zip(room::store(&changed, &later, erasure))

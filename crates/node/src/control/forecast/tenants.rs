@@ -33,7 +33,7 @@ impl NodeControl {
 
 impl SpaceWatch {
     /// The log and rows of this node's replica. None if they can't be measured.
-    pub(in crate::control) async fn index_bytes(&self) -> Option<u64> {
+    pub(super) async fn index_bytes(&self) -> Option<u64> {
         let (disk, dir) = (self.disk.clone(), self.dir.clone());
         spawn_blocking(move || index_bytes(&*disk, &dir)).await.ok()?.ok()
     }

@@ -87,7 +87,8 @@ impl SpaceWatch {
         self.set(INDEX_USED, if full { 1.0 } else { 1.0 - free_bytes as f64 / capacity_bytes.max(1) as f64 });
         let daily_bytes = self.growth.borrow().and_then(|growth| growth.index_bytes_per_day).unwrap_or(0);
         let full_in_days = free_bytes.saturating_sub(self.reserve.bytes(space)).checked_div(daily_bytes);
-        Some(IndexSpace { capacity_bytes, free_bytes, full, full_in_days })
+        let index_bytes = timeout(SPACE_TIMEOUT / 2, self.index_bytes()).await.ok().flatten().unwrap_or(0);
+        Some(IndexSpace { capacity_bytes, free_bytes, index_bytes, full, full_in_days })
     }
 
     /// Sets the gauges of the whole store.
@@ -132,6 +133,18 @@ async fn ask_space(peers: &dyn Peers, address: &str) -> Option<IndexSpace> {
 }
 
 impl NodeControl {
+    /// The largest replica among the nodes that keep only the index, and answer.
+    pub(in crate::control) async fn largest_index_bytes(&self, member: &Member, view: &ClusterView) -> u64 {
+        let (own, mut calls) = (self.founding.hello().node, Vec::new());
+        for (node, record) in view.nodes() {
+            if *node != own && record.takes_part() && keeps_only_index(&record.info) {
+                calls.push(ask_space(&*self.peers, &record.info.address));
+            }
+        }
+        let (others, own) = join(join_all(calls), member.report.space().index_space(view, own)).await;
+        others.into_iter().flatten().chain(own).map(|space| space.index_bytes).max().unwrap_or(0)
+    }
+
     /// Keeps measuring until it is dropped.
     pub(crate) async fn watch_space(self: Arc<Self>) {
         let Ok(member) = self.member() else { return };
