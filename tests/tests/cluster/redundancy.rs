@@ -30,7 +30,8 @@ async fn three_nodes_lose_a_copy_with_each_node_that_falls_silent() {
     let whole = whole.value();
     assert_eq!(whole["warnings"], json!([]));
     cluster.admin(0, &["status", "--check"]).success();
-    let free = |node: usize| whole["nodes"][node]["disk"]["free_bytes"].as_u64().expect("a size");
+    let size = |node: usize, name: &str| whole["nodes"][node]["disk"][name].as_u64().expect("a size");
+    let free = |node| size(node, "free_bytes") - size(node, "reserved_bytes");
     let least_free = free(0).min(free(1)).min(free(2));
     assert_eq!(whole["redundancy"]["usable_bytes"], least_free / 128 * 128, "not the sum of the three");
 

@@ -66,6 +66,12 @@ pub(super) fn problem(status: &Status) -> Option<String> {
         let groups = counted(status.data.without_room, "placement group", "placement groups");
         return Some(format!("there is no room to rebuild or move {groups}: {}", remedy(status)));
     }
+    let walk = status.erasure.as_ref().and_then(|erasure| erasure.walk.as_ref());
+    if status.disks_needed.is_some()
+        && walk.is_some_and(|walk| walk.damaged > walk.unreadable + walk.unavailable)
+    {
+        return Some(format!("there is too little room to rebuild all missing shards: {}", remedy(status)));
+    }
     (status.disks_needed.is_some() && current_disks(status).any(|disk| disk.full && !disk.index_full))
         .then(|| format!("the store is full: {}", remedy(status)))
 }
@@ -95,6 +101,7 @@ fn remedy(status: &Status) -> String {
 mod tests {
     use super::*;
     use crate::control::status::{Node, Redundancy};
+    use esker_client::api::cluster::erasure::{Erasure, Walk};
     use esker_client::api::cluster::outlook::DiskMargins;
 
     /// There is room to rebuild so many nodes now, and so many after some growth.
@@ -148,6 +155,11 @@ mod tests {
         let mut status =
             Status { disks_needed: Some(DisksNeeded { count: 2, size_bytes: 1 << 40 }), ..Status::default() };
         assert_eq!(problem(&status), None);
+        let erasure =
+            Some(Erasure { walk: Some(Walk { damaged: 23, ..Walk::default() }), ..Erasure::default() });
+        assert!(
+            problem(&Status { erasure, ..status.clone() }).unwrap().contains("missing shards: add 2 disks")
+        );
         status.nodes = vec![Node {
             reachable: Some(true),
             disk: Some(Disk { full: true, ..Disk::default() }),

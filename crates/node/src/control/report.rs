@@ -397,7 +397,7 @@ fn role_name(role: NodeRole) -> &'static str {
 fn disk(usage: StorageUsage, now: Timestamp) -> Disk {
     let (full, index_full) = (usage.is_full(), usage.is_index_full);
     let StorageUsage { capacity_bytes, free_bytes, blobs, live_bytes, dead_bytes, .. } = usage;
-    let StorageUsage { scrubbed, disk, wholeness, disks, .. } = usage;
+    let StorageUsage { reserved_bytes, scrubbed, disk, wholeness, disks, .. } = usage;
     let Scrubbed { blobs: read, bytes, damaged, rounds, reached_millis } = scrubbed;
     let reached_age_seconds = reached_millis.map(|millis| now.millis().saturating_sub(millis) / 1000);
     let scrub = Scrub { blobs: read, bytes, damaged, rounds, reached_age_seconds };
@@ -407,6 +407,7 @@ fn disk(usage: StorageUsage, now: Timestamp) -> Disk {
     Disk {
         capacity_bytes,
         free_bytes,
+        reserved_bytes,
         blobs,
         live_bytes,
         dead_bytes,

@@ -248,6 +248,9 @@ impl Status {
 pub struct Disk {
     pub capacity_bytes: u64,
     pub free_bytes: u64,
+    /// The part of that which uploads can't take.
+    #[serde(default)]
+    pub reserved_bytes: u64,
     pub blobs: u64,
     pub live_bytes: u64,
     pub dead_bytes: u64,

@@ -17,7 +17,8 @@ pub(super) fn usable_bytes(view: &ClusterView, status: &Status) -> u64 {
 fn room_bytes(status: &Status, node: NodeId) -> Option<u64> {
     let id = node.to_string();
     let disk = current_disk(status.nodes.iter().find(|node| node.id == id)?)?;
-    Some(if disk.full || disk.retired { 0 } else { disk.free_bytes / pool_sharers(&status.disks, node) })
+    let free_bytes = disk.free_bytes.saturating_sub(disk.reserved_bytes);
+    Some(if disk.full || disk.retired { 0 } else { free_bytes / pool_sharers(&status.disks, node) })
 }
 
 /// How many data disks report a node's free space as theirs, itself included.

@@ -161,6 +161,9 @@ fn a_full_node_stops_writes_before_reads_and_a_code_adds_usable_space() {
     let (view, mut status) = coded(&["a", "b", "c"], &[0, 1, 2], "2+1", "2+1");
     let found = |status: &Status| redundancy(&view, status, &BTreeSet::new(), None).expect("all is known");
     assert_eq!(found(&status).usable_bytes, 1_200);
+    let first = disk(&mut status, 0);
+    first.reserved_bytes = first.free_bytes - 100;
+    assert_eq!(found(&status).usable_bytes, 200);
     disk(&mut status, 0).full = true;
     assert_eq!(
         (found(&status).without_outage, found(&status).without_read_outage),
