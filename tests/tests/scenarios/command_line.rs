@@ -548,6 +548,7 @@ fn admin(terminal: &Terminal) {
         "root-key retire none".to_owned(),
         "disk replace /mnt/d1".to_owned(),
         "disk drain /mnt/d1".to_owned(),
+        "disk undrain /mnt/d1".to_owned(),
         "root-key reset".to_owned(),
         "identity-key replace".to_owned(),
     ];

@@ -1,7 +1,7 @@
 //! `esker admin disk`: the disks of servers that were started with `--disk`. Each of them is a node.
 
 use super::table::{NO_TOPOLOGY, may_have_shards, shards};
-use super::{Session, drain, read};
+use super::{Session, drain, read, undrain};
 use crate::Error;
 use crate::format::{align_right, bytes, table};
 use crate::report::Report;
@@ -27,6 +27,12 @@ pub(super) enum DiskCommand {
     },
     /// Moves a disk's data and vote to other disks, so that it can be removed
     Drain {
+        /// The disk's path, or HOST:PORT/PATH if several servers have that path
+        #[arg(value_name = "PATH")]
+        disk: String,
+    },
+    /// Stops draining a disk
+    Undrain {
         /// The disk's path, or HOST:PORT/PATH if several servers have that path
         #[arg(value_name = "PATH")]
         disk: String,
@@ -57,17 +63,19 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
             });
             replace(session, found?, loss).await
         }
-        DiskCommand::Drain { .. } if status.lacks_topology() => Err(Error::Failed(NO_TOPOLOGY.to_owned())),
-        DiskCommand::Drain { disk } => {
-            let ServerDisk { address, node, .. } = find(&status.disks, &disk)?;
-            let unused = || {
-                Error::Failed(format!(
-                    "disk {address} holds nothing for the cluster: there is nothing to drain"
-                ))
-            };
-            drain(session, node.as_deref().ok_or_else(unused)?).await
+        DiskCommand::Drain { .. } | DiskCommand::Undrain { .. } if status.lacks_topology() => {
+            Err(Error::Failed(NO_TOPOLOGY.to_owned()))
         }
+        DiskCommand::Drain { disk } => drain(session, node_of(&status, &disk, "drain")?).await,
+        DiskCommand::Undrain { disk } => undrain(session, node_of(&status, &disk, "undrain")?).await,
     }
+}
+
+fn node_of<'a>(status: &'a Status, disk: &str, verb: &str) -> Result<&'a str, Error> {
+    let ServerDisk { address, node, .. } = find(&status.disks, disk)?;
+    node.as_deref().ok_or_else(|| {
+        Error::Failed(format!("disk {address} holds nothing for the cluster: there is nothing to {verb}"))
+    })
 }
 
 async fn replace(session: &Session, disk: &ServerDisk, loss: DataLoss) -> Result<Report, Error> {

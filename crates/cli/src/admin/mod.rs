@@ -334,11 +334,7 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report,
         NodeCommand::List(shown) => Ok(show(&session.status().await?, shown, table::nodes)),
         NodeCommand::Add { address } => nodes::add(session, &address).await,
         NodeCommand::Drain { node } => drain(session, &node).await,
-        NodeCommand::Undrain { node } => {
-            let node = session.node(&node).await?;
-            session.command(AdminRequest::Undrain(node)).await?;
-            Ok(changed(node, "active", format!("node {node} stays, and gets its share of the data again\n")))
-        }
+        NodeCommand::Undrain { node } => undrain(session, &node).await,
         NodeCommand::Remove { node } => {
             let node = session.node(&node).await?;
             session.command(AdminRequest::Remove(node)).await?;
@@ -368,6 +364,12 @@ async fn drain(session: &Session, name: &str) -> Result<Report, Error> {
     narrowing::tell(session, &before, node).await;
     let text = format!("node {node} is draining; when it is empty, esker admin node remove {node}\n");
     Ok(changed(node, "draining", text))
+}
+
+async fn undrain(session: &Session, name: &str) -> Result<Report, Error> {
+    let node = session.node(name).await?;
+    session.command(AdminRequest::Undrain(node)).await?;
+    Ok(changed(node, "active", format!("node {node} stays, and gets its share of the data again\n")))
 }
 
 /// The report of a change of a node.
