@@ -174,6 +174,12 @@ fn take_precautions(settings: &Settings) {
     {
         tracing::warn!(%error, "a core dump of this process would contain the key ring");
     }
+    if settings.node.cluster.endpoint.is_none()
+        && let Some(risk) =
+            settings.node.disks.as_ref().and_then(|disks| Disks::index_risk(disks.index_disks))
+    {
+        tracing::warn!("{risk}");
+    }
     if settings.node.engine == EngineKind::Sled {
         tracing::warn!(
             "--engine sled is for comparison only: a power cut may damage even synced rows; \

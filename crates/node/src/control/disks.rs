@@ -131,6 +131,7 @@ pub(super) fn outage(status: &Status) -> Option<String> {
 
 /// What needs attention, with the command that mends it.
 pub(super) fn problems(status: &Status) -> Vec<String> {
+    let is_down = outage(status).is_some();
     let problem = |disk: &ServerDisk| {
         let ServerDisk { address, reason, .. } = disk;
         let (data, (kind, flag)) = (fate_of_data(status, disk), kind_and_flag(disk));
@@ -144,6 +145,16 @@ pub(super) fn problems(status: &Status) -> Vec<String> {
                 "{kind} {address} is an old disk that was replaced, and its replacement is missing. {data}. Mount the \
                  replacement, or empty this disk, then run: {replace}"
             )),
+            ServerDiskState::Failed | ServerDiskState::Empty if is_down => {
+                let what = match disk.state {
+                    ServerDiskState::Failed => format!("failed: {}", reason.trim_end_matches('.')),
+                    _ => "is empty, and may not be mounted".to_owned(),
+                };
+                Some(format!(
+                    "{kind} {address} {what}. {data}. No new disk can take its place without a quorum: use esker salvage if it is lost, \
+                     or repair and mount the same disk, then run: {replace}"
+                ))
+            }
             ServerDiskState::Failed => Some(format!(
                 "{kind} {address} failed: {}. {data}. Repair it or mount an empty disk in its place, then run: {replace}",
                 reason.trim_end_matches('.')

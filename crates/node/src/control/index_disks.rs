@@ -2,6 +2,7 @@
 
 use super::problems::name_of;
 use super::status::{Node, ServerDisk, ServerDiskState, Status};
+use crate::settings::Disks;
 use esker_client::format::bytes;
 use esker_cluster::ClusterView;
 use esker_rpc::index_disks::{server_of, superseded};
@@ -84,7 +85,16 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
             disk.address, used.path
         ))
     });
-    nearly_full.chain(self_indexed).chain(leaving).collect()
+    nearly_full.chain(self_indexed).chain(leaving).chain(too_few(status)).collect()
+}
+
+/// The warning for a server that is alone, and keeps the index on fewer than three disks.
+fn too_few(status: &Status) -> Option<String> {
+    let server = server_of(&status.disks.first()?.address);
+    let is_alone = status.disks.iter().all(|disk| server_of(&disk.address) == server);
+    let index_disks = status.disks.iter().filter(|disk| disk.is_index_disk && disk.node.is_some()).count();
+    let has_few_voters = matches!(status.groups.first()?.voters.len(), 1 | 2);
+    Disks::index_risk(index_disks).filter(|_| is_alone && has_few_voters).map(str::to_owned)
 }
 
 /// The warning, while data disks still have the index although their server has index disks.
@@ -120,6 +130,15 @@ mod tests {
     }
 
     #[test]
+    fn a_sole_index_disk_is_a_warning_only_on_a_server_that_is_alone() {
+        let groups = vec![Group { voters: vec!["a:1/ssd".to_owned()], ..Group::default() }];
+        let mut status = Status { groups, ..server(ServerDiskState::Running) };
+        assert_eq!(too_few(&status), None);
+        status.disks.pop();
+        assert!(warnings(&status).concat().contains("the store is lost if that fails"));
+    }
+
+    #[test]
     fn a_blob_index_on_a_data_disk_is_a_warning_only_on_a_server_with_index_disks() {
         let [only] = &warnings(&server(ServerDiskState::Running))[..] else { panic!("one warning") };
         assert!(only.starts_with("data disk a:1/hdd2") && only.contains(": restart the server"), "{only}");
@@ -132,6 +151,7 @@ mod tests {
             let groups = vec![Group { quorum, ..Group::default() }];
             let text = disks::problems(&Status { groups, ..server(ServerDiskState::Failed) }).concat();
             assert!(text.starts_with("index disk a:1/ssd failed") && text.contains(expected), "{text}");
+            assert_eq!(text.contains("mount an empty disk"), quorum, "{text}");
         }
     }
 

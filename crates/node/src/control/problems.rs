@@ -2,7 +2,7 @@
 
 use super::status::{Data, DataDir, Disk, Node, Status, UNREADABLE};
 use super::{capacity, disks, index_disks};
-use esker_client::format::counted;
+use esker_client::format::{bytes, counted};
 use std::fmt;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {
 pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
     let mut problems = Vec::from_iter(disks::outage(status));
     problems.extend(of_writes(status));
-    problems.extend(capacity::problem(status));
+    problems.extend(capacity::problem(status).map(|problem| format!("{problem}. {}", of_garbage(status))));
     problems.extend(index_disks::problems(status));
     problems.extend(disks::problems(status));
     if status.settings.is_none() {
@@ -74,6 +74,13 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
         problems.push(format!("{found} {UNREADABLE}{}", next.unwrap_or_default()));
     }
     problems
+}
+
+/// Why deleting data does not help at once.
+fn of_garbage(status: &Status) -> String {
+    let pending = status.data.garbage_bytes.filter(|pending| *pending > 0);
+    let pending = pending.map(|pending| format!(" ({} so far)", bytes(pending))).unwrap_or_default();
+    format!("Deleted data{pending} frees its space only after --garbage-grace, and about a minute more")
 }
 
 /// Warnings about groups that can't take many more changes a second.
@@ -180,6 +187,13 @@ fn of_disks(node: &Node, disk: &Disk) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::control::status::{Follower, Group, ServerDisk, ServerDiskState, Settings};
+
+    #[test]
+    fn a_store_without_room_says_that_deleted_data_is_pending() {
+        let data = Data { without_room: 1, garbage_bytes: Some(1 << 20), ..Data::default() };
+        let text = problems(&Status { data, ..Status::default() }, &[]).concat();
+        assert!(text.contains("Deleted data (1.0 MiB so far) frees its space only after"), "{text}");
+    }
 
     #[test]
     fn a_failed_disk_of_several_is_told_with_what_is_only_there() {

@@ -33,6 +33,18 @@ pub struct Disks {
 }
 
 impl Disks {
+    /// What a server that is alone risks with so many index disks, and the remedy.
+    pub fn index_risk(index_disks: usize) -> Option<&'static str> {
+        match index_disks {
+            1 => Some(
+                "the only copy of the index is on one index disk, and the store is lost if that fails: give three --index-disk, \
+                 or use a mirror (RAID 1) and take backups",
+            ),
+            2 => Some("all requests fail if either of the two index disks does: give a third --index-disk"),
+            _ => None,
+        }
+    }
+
     /// These data disks, with the default settings.
     pub fn new(paths: Vec<PathBuf>) -> Disks {
         Disks { paths, shared_device: SharedDevice::Refused, index_disks: 0, idle: IdleDisks::Probed }
