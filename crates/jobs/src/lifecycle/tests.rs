@@ -349,6 +349,24 @@ proptest! {
     }
 }
 
+#[tokio::test]
+async fn versions_on_later_pages_are_removed_when_a_marker_finds_no_room() {
+    let mut world = World::new().await;
+    world.configure(&configuration(&[1, 5])).await;
+    world.run(PutVersioning { bucket: BUCKET, state: VersioningState::Enabled, mfa_delete: None }).await;
+    for key in ["a", "b", "c", "d", "e", "e"] {
+        world.put(key, 0).await;
+    }
+    let group = Arc::new(testing::FaultyMetadata::new(world.metadata.clone()));
+    group.queue(testing::Call::Propose, [Some(testing::Fault::Refuse(MetadataError::Full))]);
+    world.job = job(Proposer::new(group, world.clock.clone(), Arc::new(SeededRandom::new(2))));
+    for (day, left) in [(103, "abcde"), (104, "aabcde")] {
+        world.clock.jump_to(Timestamp(day * DAY));
+        world.work().await;
+        assert_eq!(world.versions().await.iter().map(|entry| entry.key.as_str()).collect::<String>(), left);
+    }
+}
+
 // changes 29
 #[tokio::test]
 async fn a_version_stays_while_it_waits_for_replication() {

@@ -13,6 +13,7 @@ use esker_index::query::{
     UploadEntry, UploadsPage, VersionEntry, VersionMarker, VersionsPage,
 };
 use esker_index::records::LifecycleWalk;
+use esker_rpc::MetadataError;
 use esker_s3::lifecycle::{Below, LifecycleConfiguration};
 use esker_types::{FormatLevel, ObjectKey, Sequence, Timestamp, VersionId, VersionUuid};
 use futures::future::try_join_all;
@@ -50,6 +51,8 @@ struct Tally {
     removed: usize,
     expired: usize,
     aborted: usize,
+    /// Whether expiries found no room.
+    has_postponed: bool,
 }
 
 /// A walk in progress.
@@ -88,11 +91,15 @@ impl<'a> Walk<'a> {
 
     pub(super) async fn take_turn(mut self) -> Result<Turn, Interrupted> {
         let ended = self.go_on().await;
-        let Tally { removed, expired, aborted } = self.tally;
+        let Tally { removed, expired, aborted, has_postponed } = self.tally;
         metrics::counter!(LIFECYCLE_REMOVED).increment(removed as u64);
         metrics::counter!(LIFECYCLE_EXPIRED).increment(expired as u64);
         metrics::counter!(LIFECYCLE_ABORTED).increment(aborted as u64);
-        if self.tally != Tally::default() {
+        if has_postponed {
+            let bucket = &self.bucket.name;
+            tracing::warn!(%bucket, "the disk is too full to expire objects; add space before the next try at midnight");
+        }
+        if removed + expired + aborted > 0 {
             let bucket = &self.bucket.name;
             tracing::info!(%bucket, removed, expired, aborted, "applied a bucket's lifecycle rules");
         }
@@ -267,7 +274,15 @@ impl<'a> Walk<'a> {
         let commands = plan.commands(self.bucket.bucket, || self.job.proposer.entropy());
         for (command, unchanged) in commands {
             let expires = matches!(command, CommandBody::Version(VersionCommand::ExpireObjects(_)));
-            let done = self.act(command, unchanged).await?;
+            let done = match self.act(command, unchanged).await {
+                // A disk without room for delete markers still takes the removals on later pages, which free space.
+                Err(Ended::Interrupted(Interrupted::Metadata(MetadataError::Full))) if expires => {
+                    self.look_at(self.job.calendar.next_midnight(self.now));
+                    self.tally.has_postponed = true;
+                    0
+                }
+                done => done?,
+            };
             match expires {
                 true => self.tally.expired += done,
                 false => self.tally.removed += done,
