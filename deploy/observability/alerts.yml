@@ -165,11 +165,11 @@ groups:
           summary: "The disk {{ $labels.disk }} of {{ $labels.instance }} will be full within a day"
           description: "As the last six hours went on."
       - alert: EskerStoreFillsUp
-        expr: min by (job) (floor(esker_cluster_room_bytes / (esker_cluster_daily_growth_bytes > 0))) < 30
+        expr: min by (job) (esker_cluster_full_within_seconds > 0) / 86400 <= 30
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} will be full in {{ $value }} days"
+          summary: "{{ $labels.job }} will be full within {{ $value }} days"
           description: "That is at its mean growth of the last week. Add disks or delete data; `esker admin status` has the figures."
       - alert: EskerRebuildRoomShort
         expr: max by (job) (esker_cluster_rebuild_room_short) > 0

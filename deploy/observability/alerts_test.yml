@@ -510,10 +510,8 @@ tests:
   - name: "EskerStoreFillsUp: the growth doubles, and only the leader reports it"
     interval: 1m
     input_series:
-      - {series: 'esker_cluster_room_bytes{job="esker", instance="a:9001"}', values: "4100x200"}
-      - {series: 'esker_cluster_daily_growth_bytes{job="esker", instance="a:9001"}', values: "100x90 200x110"}
-      - {series: 'esker_cluster_room_bytes{job="esker", instance="b:9001"}', values: "0x200"}
-      - {series: 'esker_cluster_daily_growth_bytes{job="esker", instance="b:9001"}', values: "0x200"}
+      - {series: 'esker_cluster_full_within_seconds{job="esker", instance="a:9001"}', values: "3456000x90 1728000x110"}
+      - {series: 'esker_cluster_full_within_seconds{job="esker", instance="b:9001"}', values: "0x200"}
     alert_rule_test:
       - eval_time: 140m
         alertname: EskerStoreFillsUp
@@ -523,7 +521,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
-              summary: "esker will be full in 20 days"
+              summary: "esker will be full within 20 days"
               description: "That is at its mean growth of the last week. Add disks or delete data; `esker admin status` has the figures."
   - name: "EskerRebuildRoomShort: the room gets short after an hour"
     interval: 1m

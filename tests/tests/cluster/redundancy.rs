@@ -112,5 +112,5 @@ fn the_growth_from_before_a_restart_gives_a_forecast_a_warning_and_a_gauge() {
             .contains("forecast  full in less than a day, at the 1.0 PiB a day of the last 2 days");
         if is_shown && checked.code == Some(7) { Ok(()) } else { Err(format!("{checked:?}")) }
     });
-    assert_eq!(e2e::http::metric(cluster.node(0), "esker_cluster_daily_growth_bytes"), DAILY_BYTES);
+    assert_eq!(e2e::http::metric(cluster.node(0), "esker_cluster_full_within_seconds"), 86_400);
 }

@@ -62,13 +62,17 @@ pub(crate) const OF_DELIVERIES: &[&str] = &[
     "EskerTwoPrimaries",
 ];
 
+/// Fast growth (`forecast.rs`).
+pub(crate) const OF_GROWTH: &[&str] = &["EskerStoreFillsUp"];
+
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];
 
 #[test]
 fn each_alert_fires_in_a_test_that_causes_it() {
     let mut caused =
-        [OF_NODES, OF_THE_NETWORK, OF_DISKS, OF_STRIPES, OF_GROUPS, OF_DELIVERIES, PREVENTED].concat();
+        [OF_NODES, OF_THE_NETWORK, OF_DISKS, OF_STRIPES, OF_GROUPS, OF_DELIVERIES, OF_GROWTH, PREVENTED]
+            .concat();
     caused.sort_unstable();
     assert_eq!(caused, alerts().into_iter().collect::<Vec<_>>());
 }

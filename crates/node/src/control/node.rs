@@ -376,7 +376,7 @@ impl NodeControl {
             Intent::Drain(node).check_room(&view, &erasure, &|other| liveness.of(other))?;
             // Data disks have room set aside for one another's replicas, but not for an index disk's.
             if !view.storage_nodes().contains(&node) {
-                let index_bytes = self.largest_index_bytes(self.member()?, &view).await;
+                let index_bytes = self.largest_index_bytes(self.member()?, &view, &absent).await;
                 Intent::Drain(node).check_index_room(&view, index_bytes, &|other| liveness.of(other))?;
             }
         }

@@ -13,11 +13,11 @@ pub struct Forecast {
     pub growth_bytes_per_day: u64,
     /// The time that this is the mean of.
     pub observed_seconds: u64,
-    /// The size of the objects that fit, if as many of them are coded as of those that are stored.
+    /// The size of the objects that fit on the data disks, if as many of them are coded as of those that are stored.
     pub room_bytes: u64,
     /// Rounded down. None without growth.
     pub full_in_days: Option<u64>,
-    /// Whether an index disk will be full before the data disks. The room and the days then end with it.
+    /// Whether an index disk will be full before the data disks. The days then end with it.
     pub limited_by_index: bool,
 }
 
@@ -64,8 +64,8 @@ pub struct DisksNeeded {
 pub struct IndexSpace {
     pub capacity_bytes: u64,
     pub free_bytes: u64,
-    /// Its log and rows, without the blob indexes of data disks. 0 if they could not be measured.
-    pub index_bytes: u64,
+    /// Its log and rows, without the blob indexes of data disks. None if they could not be measured.
+    pub index_bytes: Option<u64>,
     /// Whether only its reserve is left.
     pub full: bool,
     /// When that will be, at its mean growth of the last week. Rounded down; none without growth.

@@ -37,11 +37,11 @@ impl Intent {
         ClusterView::with_erasure(Topology { version: view.version(), settings, nodes, placements }, erasure)
     }
 
-    /// Refuses a change that hands an index of this size to a data disk without room for it.
+    /// Refuses a change that hands an index of this size to a data disk without room for it, or one of unknown size to any.
     pub(crate) fn check_index_room(
         self,
         view: &ClusterView,
-        index_bytes: u64,
+        index_bytes: Option<u64>,
         liveness: &LivenessOf<'_>,
     ) -> Result<(), ControlError> {
         let (changed, signs) = (self.applied_to(view), |node| liveness(node).unwrap_or_default());
@@ -51,10 +51,16 @@ impl Intent {
             if !record.info.roles.has(NodeRole::Metadata)
                 && !signs(*node).is_down()
                 && let Some(room) = (NodeLiveness { aside_bytes: 0, ..signs(*node) }).room()
-                && room.free_bytes < index_bytes
+                && index_bytes.is_none_or(|needed| room.free_bytes < needed)
                 && holds(&changed, *node)
                 && !holds(view, *node)
             {
+                let Some(index_bytes) = index_bytes else {
+                    return Err(ControlError::Refused(format!(
+                        "disk {} would take over the index, whose size could not be measured: try again",
+                        record.info.address
+                    )));
+                };
                 return Err(ControlError::Refused(format!(
                     "disk {} would take over the index, which needs {}, but has room for only {}. \
                      Add or replace an index disk, or delete data first",
@@ -208,8 +214,11 @@ mod tests {
         let usage =
             StorageUsage { capacity_bytes: 900 << 20, free_bytes: 200 << 20, ..StorageUsage::default() };
         let liveness = |_| Some(NodeLiveness { usage: Some(usage.clone()), ..NodeLiveness::default() });
-        assert!(DRAIN.check_index_room(&view, 200 << 20, &liveness).is_ok());
-        let why = DRAIN.check_index_room(&view, 300 << 20, &liveness).unwrap_err().to_string();
+        assert!(DRAIN.check_index_room(&view, Some(200 << 20), &liveness).is_ok());
+        let why = DRAIN.check_index_room(&view, Some(300 << 20), &liveness).unwrap_err().to_string();
         assert!(why.contains("needs 300") && why.contains("only 200"), "{why}");
+        assert!(
+            DRAIN.check_index_room(&view, None, &liveness).unwrap_err().to_string().ends_with("try again")
+        );
     }
 }

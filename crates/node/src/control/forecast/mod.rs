@@ -21,15 +21,25 @@ fn forecast(growth: Growth, status: &Status, room_bytes: u64) -> Forecast {
     let data_days = room_bytes.checked_div(growth.bytes_per_day);
     let index_days = status.nodes.iter().filter_map(|node| node.index_space?.full_in_days).min();
     let index_days = index_days.filter(|days| data_days.is_none_or(|data_days| *days <= data_days));
-    // The alert divides the room by the growth.
-    let index_room = index_days.filter(|_| data_days.is_some()).map(|days| days * growth.bytes_per_day);
     Forecast {
         growth_bytes_per_day: growth.bytes_per_day,
         observed_seconds: growth.observed_seconds,
-        room_bytes: index_room.unwrap_or(room_bytes),
+        room_bytes,
         full_in_days: index_days.or(data_days),
         limited_by_index: index_days.is_some(),
     }
+}
+
+/// The time left as a gauge. It is rounded up to days, so that 0 can mean "no forecast".
+fn full_within_seconds(forecast: Option<Forecast>) -> u64 {
+    forecast.and_then(|it| it.full_in_days).map_or(0, |days| days.saturating_add(1).saturating_mul(86_400))
+}
+
+/// None if a measurement failed. A silent node may be gone for good, so another's replica stands in for its own.
+fn largest_index(answers: &[Option<IndexSpace>]) -> Option<u64> {
+    let largest =
+        answers.iter().flatten().try_fold(0, |largest, space| Some(space.index_bytes?.max(largest)))?;
+    (largest > 0 || answers.iter().all(Option::is_some)).then_some(largest)
 }
 
 pub(super) fn warning(status: &Status) -> Option<String> {
@@ -52,8 +62,17 @@ mod tests {
     use crate::control::status::Node;
 
     #[test]
+    fn an_index_that_was_not_measured_is_not_taken_for_empty() {
+        let answer = |index_bytes| Some(IndexSpace { index_bytes, ..IndexSpace::default() });
+        assert_eq!(largest_index(&[answer(Some(7)), answer(None)]), None);
+        assert_eq!(largest_index(&[answer(Some(0)), None]), None);
+        assert_eq!(largest_index(&[answer(Some(7)), answer(Some(3)), None]), Some(7));
+        assert_eq!(largest_index(&[]), Some(0));
+    }
+
+    #[test]
     fn the_forecast_ends_with_the_data_disks_or_the_first_index_disk() {
-        let check = |index_days, bytes_per_day, expected, subject| {
+        let check = |index_days, bytes_per_day, expected, subject: &str| {
             let index_space = Some(IndexSpace { full_in_days: index_days, ..IndexSpace::default() });
             let nodes = vec![Node { address: "/ssd".to_owned(), index_space, ..Node::default() }];
             let status = Status { nodes, ..Status::default() };
@@ -63,13 +82,15 @@ mod tests {
                 450,
             );
             assert_eq!((found.full_in_days, found.room_bytes), expected);
+            let alerts = (1..=NOTICE_DAYS * 86_400).contains(&full_within_seconds(Some(found)));
+            assert_eq!(alerts, !subject.is_empty());
             let text = warning(&Status { forecast: Some(found), ..status }).unwrap_or_default();
             assert_eq!(text.split(" will be full").next(), Some(subject));
         };
         check(None, 0, (None, 450), "");
         check(Some(50), 15, (Some(30), 450), "");
         check(Some(50), 20, (Some(22), 450), "the store");
-        check(Some(7), 10, (Some(7), 70), "index disk /ssd");
+        check(Some(7), 10, (Some(7), 450), "index disk /ssd");
         // Empty objects take room only in the index.
         check(Some(7), 0, (Some(7), 450), "index disk /ssd");
     }

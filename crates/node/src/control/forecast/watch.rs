@@ -16,6 +16,7 @@ use esker_storage::FreeSpace;
 use esker_types::{GroupId, NodeId, NodeRole};
 use futures::future::{join, join_all};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,10 +27,8 @@ esker_metric::catalogue! {
     /// How much room the store has left.
     pub const METRICS;
 
-    ROOM_BYTES = gauge("esker_cluster_room_bytes",
-        "Size of the objects that still fit, by the forecast; 0 without one, and on nodes that don't lead group 0");
-    GROWTH = gauge("esker_cluster_daily_growth_bytes",
-        "Mean daily growth of all objects in the last week; 0 during the first six hours, and on nodes that don't lead group 0");
+    FULL_WITHIN = gauge("esker_cluster_full_within_seconds",
+        "Time until the data disks or an index disk are full, rounded up to days; 0 without a forecast or growth, and on nodes that don't lead group 0");
     REBUILD_ROOM_SHORT = gauge("esker_cluster_rebuild_room_short",
         "1 on the leader of group 0 while the room to rebuild a failed disk or machine is gone, or will be with 10 % more data");
     INDEX_USED = gauge("esker_metadata_disk_used_ratio",
@@ -87,15 +86,13 @@ impl SpaceWatch {
         self.set(INDEX_USED, if full { 1.0 } else { 1.0 - free_bytes as f64 / capacity_bytes.max(1) as f64 });
         let daily_bytes = self.growth.borrow().and_then(|growth| growth.index_bytes_per_day).unwrap_or(0);
         let full_in_days = free_bytes.saturating_sub(self.reserve.bytes(space)).checked_div(daily_bytes);
-        let index_bytes = timeout(SPACE_TIMEOUT / 2, self.index_bytes()).await.ok().flatten().unwrap_or(0);
+        let index_bytes = timeout(SPACE_TIMEOUT / 2, self.index_bytes()).await.ok().flatten();
         Some(IndexSpace { capacity_bytes, free_bytes, index_bytes, full, full_in_days })
     }
 
     /// Sets the gauges of the whole store.
     pub(in crate::control) fn publish(&self, status: &Status) {
-        let forecast = status.forecast.unwrap_or_default();
-        self.set(ROOM_BYTES, forecast.room_bytes as f64);
-        self.set(GROWTH, forecast.growth_bytes_per_day as f64);
+        self.set(FULL_WITHIN, super::full_within_seconds(status.forecast) as f64);
         // A full store has no margin left to lower, but its alert must not end.
         let is_short = status.redundancy.as_ref().is_some_and(|found| {
             found.rebuild_room_is_short || found.copies > 1 && status.disks_needed.is_some()
@@ -133,16 +130,26 @@ async fn ask_space(peers: &dyn Peers, address: &str) -> Option<IndexSpace> {
 }
 
 impl NodeControl {
-    /// The largest replica among the nodes that keep only the index, and answer.
-    pub(in crate::control) async fn largest_index_bytes(&self, member: &Member, view: &ClusterView) -> u64 {
+    /// The largest replica among the nodes that keep only the index, and are not `absent`. None if that is unknown.
+    pub(in crate::control) async fn largest_index_bytes(
+        &self,
+        member: &Member,
+        view: &ClusterView,
+        absent: &BTreeSet<NodeId>,
+    ) -> Option<u64> {
         let (own, mut calls) = (self.founding.hello().node, Vec::new());
         for (node, record) in view.nodes() {
-            if *node != own && record.takes_part() && keeps_only_index(&record.info) {
-                calls.push(ask_space(&*self.peers, &record.info.address));
+            if !absent.contains(node) && record.takes_part() && keeps_only_index(&record.info) {
+                calls.push(async move {
+                    if *node == own {
+                        member.report.space().index_space(view, own).await
+                    } else {
+                        ask_space(&*self.peers, &record.info.address).await
+                    }
+                });
             }
         }
-        let (others, own) = join(join_all(calls), member.report.space().index_space(view, own)).await;
-        others.into_iter().flatten().chain(own).map(|space| space.index_bytes).max().unwrap_or(0)
+        super::largest_index(&join_all(calls).await)
     }
 
     /// Keeps measuring until it is dropped.
