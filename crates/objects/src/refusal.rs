@@ -14,8 +14,7 @@ pub fn s3_error(error: ProposeError) -> S3Error {
         ProposeError::NotApplied(ErrorCode::NotImplemented) => unfinished_upgrade(),
         ProposeError::NotApplied(ErrorCode::SlowDown) => S3Error::message(
             ErrorCode::SlowDown,
-            "The disk is too full for this deletion. Retry once earlier ones have freed their space, or add space. \
-             A delete marker frees none: delete versions instead.",
+            "The disk is too full for this deletion. Retry once earlier ones have freed their space, or add space.",
         ),
         ProposeError::NotApplied(code) => code.into(),
         ProposeError::Unknown => S3Error::message(

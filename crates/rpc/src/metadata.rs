@@ -43,6 +43,9 @@ pub enum MetadataError {
     /// The disk is too full to accept commands that add data.
     #[error("the metadata layer's disk is full")]
     Full,
+    /// The disk is nearly full, and this deletion was not applied. Its room comes back by itself.
+    #[error("the metadata layer's disk is full, so deletions wait until earlier ones have freed their space")]
+    Rationed,
     /// This node can't serve the group any more.
     #[error("the metadata layer failed: {0}")]
     Failed(String),

@@ -130,7 +130,7 @@ async fn a_node_starts_and_deletes_far_below_its_reserve_and_counts_refused_uplo
     http::send(&server, Request::new("DELETE", &path_of(&bucket.name, "kept"))).expect_status(204);
     // A delete marker would take the room of deletions that free something.
     http::send(&server, Request::new("DELETE", &path_of(&versioned.name, "any")))
-        .expect_error(503, "SlowDown");
+        .expect_error(507, "InsufficientStorage");
 }
 
 #[tokio::test(flavor = "multi_thread")]

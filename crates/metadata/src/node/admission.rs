@@ -101,19 +101,36 @@ impl Group {
         matches!(found, Ok(Some(bucket)) if bucket.versioning == VersioningState::Enabled)
     }
 
-    /// Whether so many deletions leave the room that it takes to free their space. If so, they count against the ration.
-    pub(super) fn admit_deletions(&self, count: usize, patience: Duration) -> bool {
+    /// Counts a command's deletions against the ration, or refuses it to leave the room that it takes to free their space.
+    pub(super) fn admit_deletions(
+        &self,
+        body: &CommandBody,
+        patience: Duration,
+    ) -> Result<(), MetadataError> {
+        let count = body.deletions();
+        if count == 0 {
+            return Ok(());
+        }
         let (free, reserve) = (self.disk_free_bytes(), self.reserve());
         let known = if free > reserve.follower_floor() && self.depends_on_exhausted(patience) {
             FreeBytes::Below(reserve.follower_floor())
         } else {
             FreeBytes::Exactly(free.min(reserve.0))
         };
-        let mut ration = self.parts.admission.ration.lock().unwrap_or_else(PoisonError::into_inner);
-        if matches!(known, FreeBytes::Exactly(free) if free == reserve.0) {
-            ration.reset();
+        let has_reserve = matches!(known, FreeBytes::Exactly(free) if free == reserve.0);
+        if !has_reserve && self.only_adds_markers(body) {
+            // Markers have a floor instead of a ration. A follower may be below it already.
+            return match known {
+                FreeBytes::Exactly(_) => Ok(()),
+                FreeBytes::Below(_) => Err(MetadataError::Full),
+            };
         }
-        ration.admit(count as u64, known, Instant::now())
+        let mut ration = self.parts.admission.ration.lock().unwrap_or_else(PoisonError::into_inner);
+        if has_reserve {
+            ration.reset();
+            return Ok(());
+        }
+        ration.admit(count as u64, known, Instant::now()).then_some(()).ok_or(MetadataError::Rationed)
     }
 
     /// Whether there is space for entries that a leader has accepted.

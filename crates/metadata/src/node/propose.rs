@@ -46,10 +46,8 @@ impl Group {
                 NotDone::NotLeader(Trace::None)
             });
         }
-        let deletions = command.body.deletions();
-        if deletions > 0 && !self.admit_deletions(deletions, self.silence_max() * LASTING_SILENCES) {
-            return Err(NotDone::Failed(MetadataError::Full));
-        }
+        self.admit_deletions(&command.body, self.silence_max() * LASTING_SILENCES)
+            .map_err(NotDone::Failed)?;
         // What is left of the engine's room is for deletions and the cluster's own commands.
         if command.body.adds_data()
             && self.rows().engine().damage().is_some_and(|damage| damage.stops_compaction)

@@ -137,7 +137,7 @@ impl Timer {
             Ok(_) => "ok",
             Err(MetadataError::Unavailable(_)) => "unavailable",
             Err(MetadataError::Unknown(_)) => "unknown",
-            Err(MetadataError::Full) => "full",
+            Err(MetadataError::Full | MetadataError::Rationed) => "full",
             Err(MetadataError::Failed(_)) => "failed",
         };
         let seconds = self.clock.monotonic().saturating_sub(self.started).as_secs_f64();

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use esker_env::{SimDisk, SystemClock};
-use esker_index::command::{CommandBody, DeleteObject, ReclaimSteps};
+use esker_index::command::{CommandBody, DeleteObject, ExpireObjects, PutVersioning, ReclaimSteps};
 use esker_kv::{MemoryEngine, Reserve, Tombstones};
 use esker_rpc::metadata::MetadataError;
 use esker_rpc::testing::sample;
-use esker_types::BucketId;
+use esker_types::{BucketId, Sequence, VersioningState};
 
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
@@ -30,7 +30,9 @@ async fn until(client: &Client, full: bool, body: impl Fn() -> CommandBody) {
                 Err(MetadataError::Full) if full => return,
                 // Nobody knows what became of a command that was under way when another node took the lead, and then
                 // met a full disk there.
-                Err(MetadataError::Full | MetadataError::Unknown(_)) => tokio::task::yield_now().await,
+                Err(MetadataError::Full | MetadataError::Rationed | MetadataError::Unknown(_)) => {
+                    tokio::task::yield_now().await
+                }
                 accepted => {
                     accepted.unwrap().unwrap();
                     if !full {
@@ -58,11 +60,32 @@ async fn commands_are_refused_before_the_rows_meet_a_full_disk() {
     let bucket = client.create_bucket("alpha").await;
     client.put(bucket, "first").await;
 
+    let versioned = client.create_bucket("beta").await;
+    client
+        .done(PutVersioning { bucket: versioned, state: VersioningState::Enabled, mfa_delete: None }.into())
+        .await;
+
     // Something else takes the disk's space. What frees space still works.
     disk.limit_free_space(RESERVE_BYTES / 2);
     until(&client, true, || put(bucket, "more")).await;
     client.done(delete(bucket)).await;
     assert!(client.exists(bucket, "first").await);
+
+    // Markers end at their floor, and leave the ration to deletions that free space.
+    let expire = |bucket| {
+        let objects = vec![(sample::target(bucket, "absent").key, Sequence(1)); 100];
+        CommandBody::from(ExpireObjects { bucket, objects, entropy: 1 })
+    };
+    for _ in 0..25 {
+        client.done(expire(versioned)).await;
+    }
+    disk.limit_free_space(RESERVE_BYTES / 32 * 7);
+    until(&client, true, || delete(versioned)).await;
+    client.done(delete(bucket)).await;
+    for _ in 0..25 {
+        let _outcome = client.propose(expire(bucket)).await;
+    }
+    assert_eq!(client.propose(delete(bucket)).await, Err(MetadataError::Rationed));
 
     // Garbage is still collected when deletions have to wait.
     disk.limit_free_space(Reserve(RESERVE_BYTES).deletion_floor() - 1);

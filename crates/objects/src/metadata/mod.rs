@@ -6,7 +6,7 @@
 //! A full disk is answered with 507 `InsufficientStorage`, not with 503: admission opens again only when
 //! somebody deletes something or adds a disk, and SDKs answer a 503 by sending the whole body again, three to
 //! five times, to a cluster that has no room for it, and by then telling their user to reduce the request rate.
-//! Deletions get 503 `SlowDown` instead, since their room usually comes back by itself.
+//! Only rationed deletions get 503 `SlowDown`, since their room comes back by itself.
 
 mod directory;
 mod groups;
@@ -219,9 +219,7 @@ impl MetadataClient {
             let (patience, failure) = match error {
                 _ if uncertain => (lifetime, ProposeError::Unknown),
                 // Earlier deletions make room for it, so clients and jobs should try again.
-                MetadataError::Full if proposal.body.deletions() > 0 => {
-                    (Duration::ZERO, ProposeError::NotApplied(ErrorCode::SlowDown))
-                }
+                MetadataError::Rationed => (Duration::ZERO, ProposeError::NotApplied(ErrorCode::SlowDown)),
                 MetadataError::Full => {
                     (Duration::ZERO, ProposeError::NotApplied(ErrorCode::InsufficientStorage))
                 }

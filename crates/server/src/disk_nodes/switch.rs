@@ -62,7 +62,7 @@ impl Switch {
             () = self.nodes.await_bypassed(&node) => return None,
         };
         let result = result.unwrap_or_else(|| Err(MetadataError::Unknown(STOPPED.to_owned())));
-        if matches!(result, Ok(_) | Err(MetadataError::Full)) {
+        if matches!(result, Ok(_) | Err(MetadataError::Full | MetadataError::Rationed)) {
             return Some(result);
         }
         timeout(CUT_OFF_TIMEOUT, node.cut_off.cancelled()).await.is_err().then_some(result)

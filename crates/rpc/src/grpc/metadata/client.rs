@@ -135,7 +135,7 @@ impl RemoteMetadata {
                 let made = attempt(known[at].clone(), left.min(attempt_limit), tried.unclear()).await;
                 match (group, &made) {
                     (GroupId::DIRECTORY, Attempt::Answered(_)) => self.first.store(at, Ordering::Relaxed),
-                    (GroupId::DIRECTORY, _) | (_, Attempt::Answered(_) | Attempt::Full) => {}
+                    (GroupId::DIRECTORY, _) | (_, Attempt::Answered(_) | Attempt::Full(_)) => {}
                     _ => self.contacts().failed(group, *node, Instant::now()),
                 }
                 if let Some(result) = tried.settle(made) {
@@ -177,7 +177,7 @@ impl RemoteMetadata {
             },
             Some(propose_reply::Result::Failure(failure)) => match failure.into() {
                 MetadataError::Unavailable(why) => Attempt::Undone(why),
-                MetadataError::Full => Attempt::Full,
+                error @ (MetadataError::Full | MetadataError::Rationed) => Attempt::Full(error),
                 // That node failed, not the group: its leader may have got the command.
                 MetadataError::Unknown(why) | MetadataError::Failed(why) => Attempt::Unclear(why),
             },

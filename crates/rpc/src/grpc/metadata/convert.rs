@@ -18,12 +18,16 @@ pub(super) fn read_command(bytes: Bytes) -> Option<Proposal> {
     Some(Proposal { request, deadline, body })
 }
 
+/// Sent with `Kind::Full`, since earlier releases would take a new kind for an unknown outcome.
+const RATIONED: &str = "rationed";
+
 impl From<MetadataError> for proto::Failure {
     fn from(error: MetadataError) -> proto::Failure {
         let (kind, message) = match error {
             MetadataError::Unavailable(why) => (Kind::Unavailable, why),
             MetadataError::Unknown(why) => (Kind::Unknown, why),
             MetadataError::Full => (Kind::Full, String::new()),
+            MetadataError::Rationed => (Kind::Full, RATIONED.to_owned()),
             MetadataError::Failed(why) => (Kind::Failed, why),
         };
         proto::Failure { kind: kind.into(), message }
@@ -34,6 +38,7 @@ impl From<proto::Failure> for MetadataError {
     fn from(failure: proto::Failure) -> MetadataError {
         match failure.kind() {
             Kind::Unavailable => MetadataError::Unavailable(failure.message),
+            Kind::Full if failure.message == RATIONED => MetadataError::Rationed,
             Kind::Full => MetadataError::Full,
             Kind::Failed => MetadataError::Failed(failure.message),
             // The latter is of a later version than this one.
@@ -53,6 +58,7 @@ mod tests {
             MetadataError::Unavailable(why()),
             MetadataError::Unknown(why()),
             MetadataError::Full,
+            MetadataError::Rationed,
             MetadataError::Failed(why()),
         ] {
             assert_eq!(MetadataError::from(proto::Failure::from(error.clone())), error);

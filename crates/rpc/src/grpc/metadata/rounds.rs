@@ -12,7 +12,7 @@ pub(super) enum Attempt<T> {
     /// Perhaps it was done, or still will be.
     Unclear(String),
     /// There is no room for it.
-    Full,
+    Full(MetadataError),
 }
 
 /// What all attempts together came to so far.
@@ -33,8 +33,8 @@ impl Tried {
         match attempt {
             Attempt::Answered(answer) => return Some(Ok(answer)),
             // An earlier attempt may have found room; then only its outcome tells.
-            Attempt::Full if !self.unclear => return Some(Err(MetadataError::Full)),
-            Attempt::Full => self.last = Some(MetadataError::Full.to_string()),
+            Attempt::Full(error) if !self.unclear => return Some(Err(error)),
+            Attempt::Full(error) => self.last = Some(error.to_string()),
             Attempt::Undone(why) => self.last = Some(why),
             Attempt::Unclear(why) => {
                 self.unclear = true;
@@ -74,8 +74,10 @@ mod tests {
         assert_eq!(after(&[undone(), undone()]), Err(MetadataError::Unavailable(down())));
         assert_eq!(after(&[undone(), unclear()]), Err(MetadataError::Unknown("cut off".to_owned())));
         assert_eq!(after(&[unclear(), undone()]), Err(MetadataError::Unknown(down())));
-        assert_eq!(after(&[undone(), Full]), Err(MetadataError::Full));
-        assert!(matches!(after(&[unclear(), Full]), Err(MetadataError::Unknown(_))));
+        for error in [MetadataError::Full, MetadataError::Rationed] {
+            assert_eq!(after(&[undone(), Full(error.clone())]), Err(error));
+        }
+        assert!(matches!(after(&[unclear(), Full(MetadataError::Full)]), Err(MetadataError::Unknown(_))));
         assert_eq!(after(&[unclear(), undone(), Answered(1)]), Ok(1));
     }
 }
