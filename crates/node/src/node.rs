@@ -36,6 +36,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Reports of damaged replicas that may wait.
 pub const DAMAGE_ROOM: usize = 1024;
@@ -48,6 +49,7 @@ pub struct Node {
     /// That of the blob index, or else of the replica. None if the node is only a gateway.
     pub engine: Option<Arc<dyn Engine>>,
     scrub: Option<IndexScrub>,
+    engine_watch: Option<AbortOnDropHandle<()>>,
     access: MetadataClient,
     load: Load,
     /// None without the storage role.
@@ -88,7 +90,7 @@ impl Node {
         world: &World,
         words: &Words,
     ) -> Result<Node, StartError> {
-        let Local { host, engine, scrub, storage, has_others } =
+        let Local { host, engine, scrub, engine_watch, storage, has_others } =
             Local::open(&mut unjoined_node, settled, settings, world, words).await?;
         let is_data_disk = settings.cluster.disk_node.is_some() && storage.is_some();
         let has_role = Arc::new(AtomicBool::new(host.replica().is_some()));
@@ -120,6 +122,7 @@ impl Node {
             unjoined_node,
             engine,
             scrub,
+            engine_watch,
             access,
             storage,
             blobs,
@@ -287,8 +290,8 @@ impl Node {
     /// Hands leadership over, leaves the network, and closes what is on disk.
     pub fn close(self) -> LocalBoxFuture<'static, Result<(), StartError>> {
         Box::pin(async move {
-            let Node { unjoined_node, engine, scrub, host, access, storage, .. } = self;
-            drop(scrub);
+            let Node { unjoined_node, engine, scrub, engine_watch, host, access, storage, .. } = self;
+            drop((scrub, engine_watch));
             access.stop().await?;
             let stores = host.stop().await?;
             // Closing the log waits for its disk.
@@ -314,6 +317,7 @@ struct Local {
     host: Arc<ReplicaHost>,
     engine: Option<Arc<dyn Engine>>,
     scrub: Option<IndexScrub>,
+    engine_watch: Option<AbortOnDropHandle<()>>,
     storage: Option<Arc<NodeStore>>,
     /// Whether the node knows of other nodes.
     has_others: bool,
@@ -364,7 +368,16 @@ impl Local {
             host.start(stores, index, known_nodes).await?;
         }
         damaged_index::forget(index, &unjoined_node.dir).await?;
-        Ok(Local { host, engine, scrub, storage, has_others: !others.is_empty() })
+        // A replica watches its own engine, but a blob index may have no replica beside it.
+        let engine_watch = engine.as_ref().filter(|_| storage.is_some()).map(|engine| {
+            let (failed, failure) =
+                (esker_metadata::engine_failure(Arc::downgrade(engine)), host.failure.clone());
+            AbortOnDropHandle::new(tokio::spawn(async move {
+                let why = failed.await;
+                failure.send_modify(|failure| _ = failure.get_or_insert_with(|| why.to_owned()));
+            }))
+        });
+        Ok(Local { host, engine, scrub, engine_watch, storage, has_others: !others.is_empty() })
     }
 }
 

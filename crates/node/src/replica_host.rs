@@ -46,7 +46,7 @@ pub(crate) struct ReplicaHost {
     pub(crate) shared_engine: Option<Arc<dyn Engine>>,
     /// Where Raft's connections go; none for a node without peers.
     pub(crate) connections: Option<watch::Sender<IncomingSender>>,
-    /// Becomes `Some` when the replica has failed.
+    /// Becomes `Some` when the replica or the blob index has failed.
     pub(crate) failure: watch::Sender<Option<String>>,
     pub(crate) running: Mutex<Option<Running>>,
 }

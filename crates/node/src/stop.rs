@@ -9,7 +9,7 @@ use tokio::sync::watch;
 pub enum Ends {
     /// What ends a single node.
     Node {
-        /// Becomes `Some` when a metadata replica has failed.
+        /// Becomes `Some` when a metadata replica or the blob index has failed.
         failure: watch::Receiver<Option<String>>,
         /// Becomes `Some` when the cluster has given the node up.
         gone: watch::Receiver<Option<Dismissal>>,

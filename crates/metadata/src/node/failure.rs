@@ -19,11 +19,12 @@ const CLOSED: &str =
 const ENGINE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Ends when the engine is closed and has room to be opened again. An idle node would otherwise look healthy until its next
-/// write. Without room, it reports a full disk, and still serves reads.
-async fn closed(engine: Weak<dyn Engine>) {
+/// write. Without room, it reports a full disk, and still serves reads. Returns the message for the operator.
+pub async fn engine_failure(engine: Weak<dyn Engine>) -> &'static str {
     while !engine.upgrade().is_some_and(|engine| engine.is_closed() && engine.spare_bytes() > 0) {
         tokio::time::sleep(ENGINE_CHECK_INTERVAL).await;
     }
+    CLOSED
 }
 
 /// Watches a replica until it stops, and reports the failure unless it was asked to stop.
@@ -47,7 +48,7 @@ pub(super) async fn follow(group: Arc<Group>, failure: watch::Sender<Option<Stri
         biased;
         () = diverged.cancelled() => return fail(DIVERGED),
         stopped = stopped => stopped,
-        () = closed(engine) => return fail(CLOSED),
+        why = engine_failure(engine) => return fail(why),
     };
     // If openraft's core is gone without an error, it panicked.
     let error = stopped.unwrap_or(Fatal::Panicked);

@@ -31,7 +31,7 @@ async fn until(client: &Client, full: bool, body: impl Fn() -> CommandBody) {
                 // Nobody knows what became of a command that was under way when another node took the lead, and then
                 // met a full disk there.
                 Err(MetadataError::Full | MetadataError::Rationed | MetadataError::Unknown(_)) => {
-                    tokio::task::yield_now().await
+                    tokio::task::yield_now().await;
                 }
                 accepted => {
                     accepted.unwrap().unwrap();
