@@ -38,8 +38,8 @@ const NEXT_IF_DIVERGED: &str = "This node has writes that its cluster lacks, so 
     \"After restoring a machine\" in docs/operations.md.\n";
 
 const NEXT_WITHOUT_INDEX: &str = "No disk had the index, so this backup has data without names, and `esker restore` prefers any \
-    other. Salvage all other servers into the same repository. If none has the index, restore the last salvage to a second store, \
-    by giving its name with --backup.\n";
+    other. If a skipped disk may have the index, mount it and salvage again. Salvage all other servers into the same repository. \
+    If none has the index, restore the last salvage to a second store, by giving its name with --backup.\n";
 
 const NEXT: &str = "Salvage all other surviving nodes into the same repository. `esker restore` then says what is missing.\n";
 

@@ -151,8 +151,8 @@ pub(super) fn problems(status: &Status) -> Vec<String> {
                     _ => "is empty, and may not be mounted".to_owned(),
                 };
                 Some(format!(
-                    "{kind} {address} {what}. {data}. No new disk can take its place without a quorum: use esker salvage if it is lost, \
-                     or repair and mount the same disk, then run: {replace}"
+                    "{kind} {address} {what}. {data}. No new disk can take its place until the quorum is back. If you can, \
+                     repair and mount the same disk, then run: {replace}"
                 ))
             }
             ServerDiskState::Failed => Some(format!(

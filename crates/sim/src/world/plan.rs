@@ -305,7 +305,7 @@ impl Scale {
         }
         scale.features.index_disks.take_if(|_| scale.features.disks_per_process != usize::MAX);
         if scale.features.disks_per_process > 1 {
-            // `--disk` rules out `--hold-upgrade`.
+            // A new store on `--disk` starts at the newest level.
             (scale.machines, scale.first_level) = (scale.machines.max(4), FormatLevel::NEWEST);
         }
         // A clean ending abandons its import, which then never catches up.
