@@ -65,14 +65,26 @@ pub(crate) const OF_DELIVERIES: &[&str] = &[
 /// Fast growth (`forecast.rs`).
 pub(crate) const OF_GROWTH: &[&str] = &["EskerStoreFillsUp"];
 
+/// Full data disks beside index disks (`forecast.rs`).
+pub(crate) const OF_ROOM: &[&str] = &["EskerRebuildRoomShort", "EskerIndexDiskNearlyFull"];
+
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];
 
 #[test]
 fn each_alert_fires_in_a_test_that_causes_it() {
-    let mut caused =
-        [OF_NODES, OF_THE_NETWORK, OF_DISKS, OF_STRIPES, OF_GROUPS, OF_DELIVERIES, OF_GROWTH, PREVENTED]
-            .concat();
+    let mut caused = [
+        OF_NODES,
+        OF_THE_NETWORK,
+        OF_DISKS,
+        OF_STRIPES,
+        OF_GROUPS,
+        OF_DELIVERIES,
+        OF_GROWTH,
+        OF_ROOM,
+        PREVENTED,
+    ]
+    .concat();
     caused.sort_unstable();
     assert_eq!(caused, alerts().into_iter().collect::<Vec<_>>());
 }

@@ -1,8 +1,10 @@
-//! A store that has grown fast.
+//! A store that runs out of room.
 
-use crate::alerts::OF_GROWTH;
+use crate::alerts::{OF_GROWTH, OF_ROOM};
 use crate::watched::Watched;
 use e2e::cluster::Options;
+use e2e::server::scratch_dir;
+use e2e::small_disk::SmallDisk;
 use serde_json::json;
 use std::time::UNIX_EPOCH;
 
@@ -20,11 +22,32 @@ async fn a_store_that_will_soon_be_full_is_reported() {
         node.start();
         watched.cluster.await_healthy();
     }
-    watched.await_that("a forecast", |prometheus| {
-        // A status sets the gauge, which otherwise takes five minutes.
-        let status = watched.cluster.admin(watched.leader(), &["status"]);
-        let series = prometheus.query("esker_cluster_full_within_seconds > 0")?;
-        if series.is_empty() { Err(format!("{status:?}")) } else { Ok(()) }
-    });
+    await_gauge(&watched, "esker_cluster_full_within_seconds > 0");
     watched.await_alert("EskerStoreFillsUp");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn full_data_disks_and_a_nearly_full_index_disk_are_reported() {
+    let root = scratch_dir();
+    let mount = |node, disk| SmallDisk::at(&root.path().join(format!("node-{node}/d{disk}")));
+    let (data_disks, index_disks) =
+        ([1, 2, 3].map(|node| mount(node, 1)), [1, 2, 3].map(|node| mount(node, 2)));
+    let options = Options::nodes(3).data(root.path().to_owned()).node_per_disk(1).index_disks(1);
+    let watched = Watched::start(options, OF_ROOM).await;
+    for disk in &data_disks {
+        disk.fill(4 << 20);
+    }
+    await_gauge(&watched, "esker_cluster_rebuild_room_short > 0");
+    watched.await_alert("EskerRebuildRoomShort");
+    index_disks[0].fill(55 << 20);
+    await_gauge(&watched, "esker_metadata_disk_used_ratio > 0.85");
+    watched.await_alert_of("EskerIndexDiskNearlyFull", 0);
+}
+
+/// A status sets the gauges, which otherwise takes five minutes.
+fn await_gauge(watched: &Watched, query: &str) {
+    watched.await_that(query, |prometheus| {
+        let statuses = [0, 1, 2].map(|node| watched.cluster.admin(node, &["status"]));
+        if prometheus.query(query)?.is_empty() { Err(format!("{statuses:?}")) } else { Ok(()) }
+    });
 }
