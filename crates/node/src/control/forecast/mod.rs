@@ -35,11 +35,11 @@ fn full_within_seconds(forecast: Option<Forecast>) -> u64 {
     forecast.and_then(|it| it.full_in_days).map_or(0, |days| days.saturating_add(1).saturating_mul(86_400))
 }
 
-/// None if a measurement failed. A silent node may be gone for good, so another's replica stands in for its own.
+/// None if no replica was measured. A node that gives no size may be ailing or gone, so another's replica stands in for its own.
 fn largest_index(answers: &[Option<IndexSpace>]) -> Option<u64> {
-    let largest =
-        answers.iter().flatten().try_fold(0, |largest, space| Some(space.index_bytes?.max(largest)))?;
-    (largest > 0 || answers.iter().all(Option::is_some)).then_some(largest)
+    let mut sizes = answers.iter().map(|space| space.as_ref()?.index_bytes);
+    let largest = sizes.clone().flatten().max().unwrap_or(0);
+    (largest > 0 || sizes.all(|size| size.is_some())).then_some(largest)
 }
 
 pub(super) fn warning(status: &Status) -> Option<String> {
@@ -64,7 +64,8 @@ mod tests {
     #[test]
     fn an_index_that_was_not_measured_is_not_taken_for_empty() {
         let answer = |index_bytes| Some(IndexSpace { index_bytes, ..IndexSpace::default() });
-        assert_eq!(largest_index(&[answer(Some(7)), answer(None)]), None);
+        assert_eq!(largest_index(&[answer(Some(7)), answer(None)]), Some(7));
+        assert_eq!(largest_index(&[answer(None)]), None);
         assert_eq!(largest_index(&[answer(Some(0)), None]), None);
         assert_eq!(largest_index(&[answer(Some(7)), answer(Some(3)), None]), Some(7));
         assert_eq!(largest_index(&[]), Some(0));
