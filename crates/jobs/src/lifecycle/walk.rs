@@ -15,7 +15,7 @@ use esker_index::query::{
 use esker_index::records::LifecycleWalk;
 use esker_rpc::MetadataError;
 use esker_s3::lifecycle::{Below, LifecycleConfiguration};
-use esker_types::{FormatLevel, ObjectKey, Sequence, Timestamp, VersionId, VersionUuid};
+use esker_types::{FormatLevel, ObjectKey, Sequence, Timestamp, VersionId, VersionUuid, VersioningState};
 use futures::future::try_join_all;
 
 /// Versions whose tags are read at a time.
@@ -274,9 +274,10 @@ impl<'a> Walk<'a> {
         let commands = plan.commands(self.bucket.bucket, || self.job.proposer.entropy());
         for (command, unchanged) in commands {
             let expires = matches!(command, CommandBody::Version(VersionCommand::ExpireObjects(_)));
+            let adds_markers = expires && self.bucket.versioning == VersioningState::Enabled;
             let done = match self.act(command, unchanged).await {
                 // A disk without room for delete markers still takes the removals on later pages, which free space.
-                Err(Ended::Interrupted(Interrupted::Metadata(MetadataError::Full))) if expires => {
+                Err(Ended::Interrupted(Interrupted::Metadata(MetadataError::Full))) if adds_markers => {
                     self.look_at(self.job.calendar.next_midnight(self.now));
                     self.tally.has_postponed = true;
                     0

@@ -120,10 +120,7 @@ impl Group {
         let has_reserve = matches!(known, FreeBytes::Exactly(free) if free == reserve.0);
         if !has_reserve && self.only_adds_markers(body) {
             // Markers have a floor instead of a ration. A follower may be below it already.
-            return match known {
-                FreeBytes::Exactly(_) => Ok(()),
-                FreeBytes::Below(_) => Err(MetadataError::Full),
-            };
+            return if self.depends_on_exhausted(patience) { Err(MetadataError::Full) } else { Ok(()) };
         }
         let mut ration = self.parts.admission.ration.lock().unwrap_or_else(PoisonError::into_inner);
         if has_reserve {
