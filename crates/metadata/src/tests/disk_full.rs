@@ -4,11 +4,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use esker_env::{SimDisk, SystemClock};
-use esker_index::command::{CommandBody, DeleteObject, ExpireObjects, PutVersioning, ReclaimSteps};
+use esker_index::command::{
+    CommandBody, DeleteObject, ExpireObjects, PutVersioning, RaiseLevel, ReclaimSteps,
+};
 use esker_kv::{MemoryEngine, Reserve, Tombstones};
 use esker_rpc::metadata::MetadataError;
 use esker_rpc::testing::sample;
-use esker_types::{BucketId, Sequence, VersioningState};
+use esker_types::{BucketId, FormatLevel, Sequence, VersioningState};
 
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
@@ -60,6 +62,7 @@ async fn commands_are_refused_before_the_rows_meet_a_full_disk() {
     let bucket = client.create_bucket("alpha").await;
     client.put(bucket, "first").await;
 
+    client.done(RaiseLevel { level: FormatLevel::NEWEST }.into()).await;
     let versioned = client.create_bucket("beta").await;
     client
         .done(PutVersioning { bucket: versioned, state: VersioningState::Enabled, mfa_delete: None }.into())
