@@ -23,7 +23,8 @@ fn put(server: &Server, bucket: &Bucket, key: &str, body: &[u8]) -> http::Respon
     http::send(server, Request::new("PUT", &path_of(&bucket.name, key)).body(body))
 }
 
-#[tokio::test]
+// The clients of these tests must notice that an idle connection was closed while this thread was blocked.
+#[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_refuses_writes_keeps_reads_and_recovers() {
     let dir = scratch_dir();
     let Some(_disk) = SmallDisk::mount(dir.path(), 512) else {
@@ -82,7 +83,6 @@ async fn a_full_disk_refuses_writes_keeps_reads_and_recovers() {
     assert!(bucket.get("after").await.expect("stored") == body);
 }
 
-// The client must notice that its idle connection was closed while this thread was blocked.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_small_disk_that_the_index_has_filled_is_emptied_and_takes_objects_again() {
     let dir = scratch_dir();
