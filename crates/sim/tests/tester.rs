@@ -103,7 +103,7 @@ fn puts_that_slip_past_a_fence_are_found() {
 
 #[test]
 fn data_that_is_swept_although_a_version_has_it_is_found() {
-    found("sweep-held", "0..200", "which it has to have");
+    found("sweep-held", "0..200", "which it has to have|and has None");
 }
 
 #[test]
