@@ -105,6 +105,7 @@ impl Group {
     pub(super) fn admit_deletions(
         &self,
         body: &CommandBody,
+        command_bytes: usize,
         patience: Duration,
     ) -> Result<(), MetadataError> {
         let count = body.deletions();
@@ -127,7 +128,8 @@ impl Group {
             ration.reset();
             return Ok(());
         }
-        ration.admit(count as u64, known, Instant::now()).then_some(()).ok_or(MetadataError::Rationed)
+        let weight = super::ration::weight(count, command_bytes);
+        ration.admit(weight, known, Instant::now()).then_some(()).ok_or(MetadataError::Rationed)
     }
 
     /// Whether there is space for entries that a leader has accepted.

@@ -10,8 +10,15 @@ use tokio::time::Instant;
 
 /// About what deleting one version writes to the journal and the tables.
 const DELETION_BYTES: u64 = 1024;
+/// About how often a deletion writes its key, in the journal and the tables together.
+const KEY_COPIES: u64 = 8;
 /// The time for due garbage to be collected, and for an idle engine to free its space.
 const COLLECTION_TIME: Duration = Duration::from_secs(60);
+
+/// How many ordinary deletions a command counts for. Its keys recur in several rows, so long ones take more room.
+pub(super) fn weight(deletions: usize, command_bytes: usize) -> u64 {
+    (deletions as u64).max(command_bytes as u64 * KEY_COPIES / DELETION_BYTES)
+}
 
 /// The deletions that a leader has admitted below its reserve.
 #[derive(Debug)]
