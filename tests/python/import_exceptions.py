@@ -4,13 +4,17 @@ key ring."""
 import base64
 import hashlib
 import json
+import sys
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from uuid import UUID
 
-from importing import assert_alike, dated, esker, is_filling, outcome, run_import
+from console_client import Client
+from importing import MIB, assert_alike, dated, esker, is_filling, outcome, run_esker, run_import
 from peers import Mc, code_blocks, minio, other_esker, run
 from relay import Relay
-from stores import CA_FILE, Reply, Store, eventually, path_of
+from stores import CA_FILE, Reply, Store, crc32, eventually, path_of
 
 CUSTOMER_KEY = bytes(range(32))
 SSE_C = {
@@ -168,7 +172,7 @@ def encrypted_versions_are_not_stored_in_clear_unasked(source: Store, bucket: st
     assert esker.send("GET", f"/{bucket}/secret").status == 404
     run_import("finish", source, f"{bucket} --unencrypted")
     assert_alike(source, bucket, ignored=("x-amz-server-side-encryption",))
-    assert set(esker.ok("GET", f"/{bucket}").texts("StorageClass")) == {"STANDARD"}
+    assert esker.ok("GET", f"/{bucket}").texts("StorageClass") == ["REDUCED_REDUNDANCY", "STANDARD"]
 
 
 def finish_refuses_while_the_source_changes(source: Store, bucket: str) -> None:
@@ -245,7 +249,72 @@ def grants_are_dropped_only_with_consent(source: Store, bucket: str) -> None:
     assert Store(esker.url).send("GET", f"/{bucket}/shared").status == 403
 
 
+class Corrupting(Relay):
+    """Changes the last byte of every read of the keys that end in `damaged`."""
+
+    def answer(self, method: str, target: str, headers: dict[str, str]) -> Reply | None:
+        reply = super().answer(method, target, headers)
+        return replace(reply, body=b"intacT") if reply and reply.body == b"intact" and "damaged?" in target else reply
+
+
+def damage_is_not_taken_for_a_random_etag(source: Store, bucket: str) -> None:
+    """import 9"""
+    source.put(bucket, "damaged", "intact")
+    bodies = (str(number).encode() for number in range(1_000))
+    source.put(bucket, "looks random", next(body for body in bodies if UUID(hashlib.md5(body).hexdigest()).version == 4))
+    source.upload(bucket, "part-damaged", {1: b"intact"})
+    told = run_import("copy", Corrupting(source).store, bucket, code=1).stdout
+    assert told.count("don't match its ETag") == 2 and len(esker.versions(bucket)) == 1, told
+
+
+def random_etags_are_kept_and_named(source: Store, bucket: str) -> None:
+    """import 9. MinIO draws one only for an upload without a Content-MD5."""
+    writer, relay = replace(source, sends_md5=False), Corrupting(source)
+    for key, body in [("empty", b""), ("small", b"x"), ("large", bytes(2 * MIB))]:
+        writer.put(bucket, key, body)
+    writer.put(bucket, "summed", b"x", {"x-amz-checksum-crc32": crc32(b"x")})
+    writer.upload(bucket, "parts", {1: bytes(5 * MIB), 2: b"end"})
+    source.put(bucket, "with an MD5", "x")
+    damaged = source.put(bucket, "damaged", "intact")
+    copied = outcome("copy", relay.store, bucket, code=1)
+    assert [[found["count"] for found in copied[kind]] for kind in ["losses", "notes"]] == [[1], [5]], copied
+    source.ok("DELETE", path_of(bucket, "damaged", {"versionId": damaged}))
+    run_import("verify", relay.store, f"{bucket} --data")
+    writer.put(bucket, "late", "x")
+    relay.reads.clear()
+    assert "late" in run_import("finish", relay.store, bucket).stdout
+    assert f"{bucket}/large" not in relay.reads and not is_filling(bucket)
+    assert_alike(source, bucket)
+
+
+def an_unfinished_import_is_shown_everywhere(source: Store, bucket: str) -> None:
+    """import 2. It must be the only one."""
+    console = Client(sys.argv[1])
+    console.sign_in()
+    source.put(bucket, "a", "x")
+    for verb, is_importing in [("copy", True), ("finish", False)]:
+        job = outcome(verb, source, bucket)["job"]
+        pages = [console.get(path).data.decode() for path in ["/ui/", f"/ui/browse?bucket={bucket}"]]
+        for shown in pages + [run_esker(line).stdout for line in ["import status", "bucket list", "admin status"]]:
+            assert ("importing, read-only" in shown.lower()) == is_importing, shown
+        assert ("Upload files" in pages[1]) != is_importing
+        (status,) = json.loads(run_esker(f"import status {bucket} --json").stdout)["buckets"]
+        assert (status["source"], status["importing"], status["job"]["id"]) == (source.url, is_importing, job)
+
+
+def slips_in_a_list_of_keys_are_visible(source: Store, bucket: str) -> None:
+    """import 25"""
+    source.put(bucket, "a", "x")
+    for verb in ["check", "copy"]:
+        for text, code, expected in [(f"{bucket}/a \n", 1, "'a '"), ("\n", 0, "names no keys")]:
+            Path("slips").write_text(text)
+            assert expected in run_import(verb, source, f"{bucket} --keys slips", code).output
+
+
 CASES = [
+    an_unfinished_import_is_shown_everywhere,
+    damage_is_not_taken_for_a_random_etag,
+    slips_in_a_list_of_keys_are_visible,
     a_future_date_is_shifted_and_keeps_its_place,
     a_list_continues_when_its_marker_is_removed,
     keys_that_the_list_hides_are_copied_when_they_are_named,
@@ -267,6 +336,9 @@ with minio() as started:
         sse_c_versions_are_left_out_only_with_consent(secure, "sse-c")
         secure.create("archived")
         an_archived_version_is_copied_once_it_can_be_read(secure, "archived", tier=started)
+with minio("random", flags=("--no-compat",)) as started:
+    started.create("random")
+    random_etags_are_kept_and_named(started, "random")
 # MinIO has no ACLs.
 with other_esker("--acls", "s3") as started:
     started.create("grants")

@@ -120,20 +120,33 @@ def webhook() -> Iterator[tuple[str, list[Any]]]:
             server.shutdown()
 
 
+def application(name: str) -> str:
+    """The path of a program that only a long run installs."""
+    assert "ESKER_APPLICATIONS" in os.environ, f"ESKER_APPLICATIONS must name the folder that has {name}; see docs/developing.md"
+    return str(Path(os.environ["ESKER_APPLICATIONS"]) / name)
+
+
 @contextmanager
 def serving(name: str, command: list[str], variables: Mapping[str, str], store: Store, health: str = "/") -> Iterator[Store]:
     """Runs a server until the block ends."""
+    with running(name, command, variables, lambda: store.send("GET", health).status == 200):
+        yield store
+
+
+@contextmanager
+def running(name: str, command: list[str], variables: Mapping[str, str], has_started: Callable[[], bool]) -> Iterator[None]:
+    """Runs a program until the block ends."""
     log = Path(f"{name}.log")
     with log.open("w") as output:
         server = subprocess.Popen(command, env=environment(variables), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
 
     def is_ready() -> bool:
         assert server.poll() is None, f"{name} has ended"
-        return store.send("GET", health).status == 200
+        return has_started()
 
     try:
         eventually(f"{name} is ready", is_ready)
-        yield store
+        yield
     except BaseException:
         print(f"--- the last lines of {name} ---", *log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)
         raise
@@ -143,7 +156,7 @@ def serving(name: str, command: list[str], variables: Mapping[str, str], store: 
 
 
 @contextmanager
-def minio(name: str = "minio", scheme: str = "http", port: int | None = None) -> Iterator[Store]:
+def minio(name: str = "minio", scheme: str = "http", port: int | None = None, flags: tuple[str, ...] = (), **settings: str) -> Iterator[Store]:
     """Root of a MinIO with one drive and a key for encryption. With the name and the port of an earlier one, it is that again."""
     certificates = Path(f"{name}-certs")
     certificates.mkdir(exist_ok=True)
@@ -156,23 +169,24 @@ def minio(name: str = "minio", scheme: str = "http", port: int | None = None) ->
         "MINIO_KMS_SECRET_KEY": f"{KMS_KEY}:{base64.b64encode(bytes(32)).decode()}",
         # It would reserve gigabytes of memory, and refuse a drive on the root file system.
         "MINIO_CI_CD": "on",
+        **settings,
     }
     # Whatever its address, it also listens on 127.0.0.1, and shares the port with any other MinIO.
     with own_port() as free:
         port = port or free
-        command = ["minio", "server", "--certs-dir", str(certificates), "--address", f"127.0.0.1:{port}", f"{name}-data"]
+        command = ["minio", *flags, "server", "--certs-dir", str(certificates), "--address", f"127.0.0.1:{port}", f"{name}-data"]
         # It lists buckets before it has loaded its users and the buckets' settings. This check waits for both.
         with serving(name, command, variables, Store(f"{scheme}://127.0.0.1:{port}", *ROOT_KEYS), "/minio/health/cluster") as store:
             yield store
 
 
 @contextmanager
-def other_esker(*flags: str) -> Iterator[Store]:
+def other_esker(*flags: str, console_port: int = 0) -> Iterator[Store]:
     """Root of a second server from the binary under test."""
     variables = {"ESKER_ROOT_ACCESS_KEY": ROOT_KEYS[0], "ESKER_ROOT_SECRET_KEY": ROOT_KEYS[1]}
     with own_port() as port:
         command = [os.environ["ESKER_BIN"], "server", "--data-dir", "esker-data", *flags]
-        command += ["--address", f"127.0.0.1:{port}", "--console-address", "127.0.0.1:0"]
+        command += ["--address", f"127.0.0.1:{port}", "--console-address", f"127.0.0.1:{console_port}"]
         with serving("esker", command, variables, Store(f"http://127.0.0.1:{port}", *ROOT_KEYS)) as store:
             yield store
 

@@ -99,6 +99,7 @@ class Store:
     url: str
     access_key: str = ""
     secret_key: str = ""
+    sends_md5: bool = True
 
     @staticmethod
     def esker() -> "Store":
@@ -122,7 +123,7 @@ class Store:
 
     def send(self, method: str, target: str, body: bytes | str = b"", headers: Headers | None = None) -> Reply:
         data = body.encode() if isinstance(body, str) else body
-        digest = {"content-md5": base64.b64encode(hashlib.md5(data).digest()).decode()} if data else {}
+        digest = {"content-md5": base64.b64encode(hashlib.md5(data).digest()).decode()} if data and self.sends_md5 else {}
         request = AWSRequest(method, self.url + target, data=data, headers={**digest, **(headers or {})})
         if self.access_key:
             S3SigV4Auth(Credentials(self.access_key, self.secret_key), "s3", "us-east-1").add_auth(request)

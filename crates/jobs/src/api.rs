@@ -81,6 +81,9 @@ impl UserJobs {
                 let bucket = bucket_name(required(given, "bucket")?)?;
                 return call.reply(&import::status(&self.objects, &bucket).await?.1);
             }
+            Call::ListImports => {
+                return call.reply(&import::unfinished(&self.objects, given.get("after")).await?);
+            }
             Call::ShowJob => self.show(sender, id()?).await?,
             Call::PauseJob => self.steer(sender, id()?, Steer::Pause).await?,
             Call::ResumeJob => self.steer(sender, id()?, Steer::Resume).await?,

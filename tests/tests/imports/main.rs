@@ -12,7 +12,14 @@ use e2e::server::{Options, Server};
 
 #[test]
 fn minios_peculiarities_are_handled_or_reported() {
-    script_passes(&Server::start(), "import_exceptions.py", &[]);
+    let server = Server::start();
+    script_passes(&server, "import_exceptions.py", &[&format!("http://{}", server.console())]);
+}
+
+// changes 7, 9
+#[test]
+fn a_target_with_minios_format_gets_what_minio_sends() {
+    script_passes(&Server::start(), "minio_events.py", &["comparison"]);
 }
 
 #[test]

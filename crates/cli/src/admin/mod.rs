@@ -303,7 +303,10 @@ async fn carry_out(session: &Session, command: Command) -> Result<Report, Error>
             if let Some(gateway) = session.gateway.as_ref().filter(|_| has_quorum) {
                 status.warnings.extend(deliveries::warnings(gateway).await);
             }
-            let report = show(&status, shown, table::status);
+            let mut report = show(&status, shown, table::status);
+            if let Some(gateway) = session.gateway.as_ref().filter(|_| has_quorum) {
+                report = crate::import::with_imports(gateway, report).await;
+            }
             Ok(match check {
                 true if !status.healthy => report.failing(Error::Unhealthy),
                 true if !status.warnings.is_empty() => report.failing(Error::Warnings),

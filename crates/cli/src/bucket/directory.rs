@@ -2,15 +2,20 @@
 
 use crate::Error;
 use crate::format::table;
+use crate::import::{IMPORTING, known_imports};
 use crate::report::Report;
 use esker_client::{Client, ListedBucket, Method, Request, StatusCode, Versioning};
 use serde_json::json;
 
 pub(super) async fn list(client: &Client) -> Result<Report, Error> {
-    let (mut rows, mut buckets) = (table(&["BUCKET", "CREATED"]), Vec::new());
-    for ListedBucket { name, created } in client.buckets().await? {
-        rows.add_row([&name, &created]);
-        buckets.push(json!({ "bucket": name, "created": created }));
+    let (listed, imports) = (client.buckets().await?, known_imports(client).await);
+    let columns = if imports.as_ref().is_none_or(Vec::is_empty) { 2 } else { 3 };
+    let (mut rows, mut buckets) = (table(&["BUCKET", "CREATED", "STATE"][..columns]), Vec::new());
+    for ListedBucket { name, created } in listed {
+        let is_importing = imports.as_ref().map(|imports| imports.contains(&name));
+        let state = if is_importing == Some(true) { IMPORTING } else { "" };
+        rows.add_row(&[name.as_str(), created.as_str(), state][..columns]);
+        buckets.push(json!({ "bucket": name, "created": created, "importing": is_importing }));
     }
     Ok(Report::new(rows.trim_fmt() + "\n", &json!({ "buckets": buckets })))
 }
@@ -55,7 +60,7 @@ pub(super) async fn add(client: &Client, bucket: &str, protection: Protection) -
     if protection == Protection::Versions && is_versioned != Some(true) {
         client.set_versioning(bucket, "Enabled").await.map_err(|error| Error::WithHint {
             error: Box::new(error.into()),
-            hint: format!("{bucket} is added, but may keep no versions; enable them with aws s3api put-bucket-versioning"),
+            hint: format!("{bucket} is added, but may keep no versions; enable them with esker bucket versioning {bucket} on"),
         })?;
         is_versioned = Some(true);
     }

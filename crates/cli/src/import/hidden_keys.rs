@@ -1,7 +1,7 @@
 //! The file of `--keys`, which names keys that the source's lists hide (import 25).
 
-use crate::Error;
 use crate::location::Location;
+use crate::{Error, terminal};
 use esker_client::api::import::ImportRequest;
 use esker_client::text_file;
 use esker_types::{BucketName, ObjectKey};
@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 const FILE_BYTES_MAX: u64 = 16 << 20;
+const QUOTED_CHARS_MAX: usize = 20;
 /// No request can find such keys, so this is all that can be said.
 pub(super) const NOTE: &str = "while an object a exists, MinIO does not list keys such as a/b, so they are neither counted nor \
                                copied; if you have any, name them with --keys FILE before finish";
@@ -18,15 +19,22 @@ pub(super) type HiddenKeys = BTreeMap<String, BTreeSet<String>>;
 
 pub(super) fn read(path: &Path) -> Result<HiddenKeys, Error> {
     let text = text_file::read(path, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
-    parse(&text).map_err(|why| Error::Usage(format!("{}: {why}", path.display())))
+    let keys = parse(&text).map_err(|why| Error::Usage(format!("{}: {why}", path.display())))?;
+    // No error, since a search for hidden keys may find none.
+    if keys.is_empty() {
+        terminal::note(&format!("esker: warning: {} names no keys, so --keys adds none", path.display()));
+    }
+    Ok(keys)
 }
 
 /// Lines are taken literally, since a key may begin or end with a space.
 fn parse(text: &str) -> Result<HiddenKeys, String> {
     let mut keys = HiddenKeys::new();
     for (index, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
-        let Location { bucket, prefix } =
-            parse_line(line).map_err(|why| format!("line {} is not BUCKET/KEY: {why}", index + 1))?;
+        let Location { bucket, prefix } = parse_line(line).map_err(|why| {
+            let start: String = line.chars().take(QUOTED_CHARS_MAX).collect();
+            format!("line {} is not BUCKET/KEY: {why}; it begins with {start:?}", index + 1)
+        })?;
         keys.entry(bucket).or_default().insert(prefix);
     }
     Ok(keys)

@@ -110,7 +110,7 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     Ok(outcome::report(&source.url(), &outcomes, interruption))
 }
 
-fn imports(job: &Job, bucket: &str) -> bool {
+pub(super) fn imports(job: &Job, bucket: &str) -> bool {
     [import::COPY, import::VERIFY, import::FINISH].contains(&job.kind.as_str())
         && job.parameters.get("bucket").is_some_and(|name| name == bucket)
 }
@@ -241,7 +241,10 @@ impl Runner<'_> {
             let job = self.start(import::COPY, ImportRequest { keys, ..request.clone() }, outcome).await?;
             let job = self.follow(job, outcome).await?;
             // The bucket's own job reports everything else again, but it can't know of a hidden key that is missing here.
-            for failure in job.failures.into_iter().filter(|failure| failure.reason == import::NOT_COPIED) {
+            let only_here = [import::NOT_COPIED, import::FOREIGN_ETAG];
+            for failure in
+                job.failures.into_iter().filter(|failure| only_here.contains(&failure.reason.as_str()))
+            {
                 outcome.findings.add_failure(failure);
             }
             if job.state != JobStatus::Done {

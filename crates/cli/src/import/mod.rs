@@ -10,7 +10,10 @@ mod options;
 mod orphans;
 mod outcome;
 mod source;
+mod status;
 mod users;
+
+pub(crate) use status::{IMPORTING, known_imports, with_imports};
 
 use crate::Error;
 use crate::context::Context;
@@ -30,6 +33,7 @@ Examples:
   esker import check http://minio.example:9000 --source-profile minio
   esker import users old-iam-info.zip --dry-run
   esker import copy http://minio.example:9000 photos logs --source-profile minio --rate 50MB/s
+  esker import status
   esker import finish http://minio.example:9000 photos logs --source-profile minio";
 
 #[derive(Subcommand)]
@@ -46,6 +50,12 @@ pub(crate) enum ImportCommand {
     Users(users::UsersArgs),
     /// Copies buckets with all versions, and keeps them read-only; repeat it to resume or catch up
     Copy(CopyArgs),
+    /// Lists the buckets that are read-only until their import is finished
+    Status {
+        /// Shows only this bucket, even if its import is finished
+        #[arg(value_parser = crate::location::whole_bucket)]
+        bucket: Option<String>,
+    },
     /// Compares copied buckets with the source; changes nothing
     Verify {
         #[command(flatten)]
@@ -84,6 +94,9 @@ struct CopyArgs {
     /// Removes versions that the source no longer has, even if they are locked or over 1 % of a bucket
     #[arg(long)]
     yes: bool,
+    /// Copies versions whose ETag is not the MD5 of their bytes, if two reads agree
+    #[arg(long)]
+    accept_etags: bool,
     #[command(flatten)]
     job: JobArgs,
 }
@@ -109,6 +122,7 @@ fn positive_rate(text: &str) -> Result<u64, String> {
 pub(crate) async fn run(cx: &Context, command: ImportCommand) -> Result<Report, Error> {
     let (source, plan) = match command {
         ImportCommand::Users(args) => return users::run(args, cx).await,
+        ImportCommand::Status { bucket } => return status::run(&cx.client, bucket).await,
         ImportCommand::Check { source, options } => {
             return check::run(cx, &source.resolve()?, &options.read()?).await;
         }
@@ -137,6 +151,7 @@ impl CopyArgs {
         let request = ImportRequest {
             rate: self.job.rate,
             yes: self.yes,
+            accept_etags: self.accept_etags,
             keep_public: options.keep_public,
             unencrypted: options.unencrypted,
             ..ImportRequest::default()

@@ -12,7 +12,8 @@ pub const VERIFY: &str = "import-verify";
 /// The kind that copies, verifies and opens a bucket.
 pub const FINISH: &str = "import-finish";
 
-// The reasons of these jobs' failures; each item adds its own cause. A job keeps only 8 reasons, so there must be no more.
+// The reasons of these jobs' failures; each item adds its own cause. A job names 8 reasons, and only counts a ninth,
+// which the command takes for a loss. So a job that meets 8 must have a loss among them.
 /// A version or an unfinished upload is missing here.
 pub const NOT_COPIED: &str = "not copied";
 /// A version was copied without one of its properties.
@@ -27,12 +28,14 @@ pub const STILL_CHANGING: &str = "the source still changes";
 pub const DATE_SHIFTED: &str = "date shifted to keep the order, or out of the future";
 /// A note: a setting has another form here, or was changed on request.
 pub const ADAPTED: &str = "setting adapted";
-/// A note: a version had another storage class (import 10).
+/// A note: a version had a storage class that Esker lacks (import 10).
 pub const STORAGE_CLASS: &str = "storage class became STANDARD";
+/// A note: a version was copied although its bytes don't yield its ETag (import 9).
+pub const FOREIGN_ETAG: &str = "ETag is no MD5, so the copy was checked by a second read";
 
 /// Whether a failure with this reason is only a note, and no loss.
 pub fn is_note(reason: &str) -> bool {
-    [DATE_SHIFTED, ADAPTED, STORAGE_CLASS].contains(&reason)
+    [DATE_SHIFTED, ADAPTED, STORAGE_CLASS, FOREIGN_ETAG].contains(&reason)
 }
 
 /// The body of the request that starts one of these jobs. It has the source's keys, so none of it travels in the URL.
@@ -66,6 +69,9 @@ pub struct ImportRequest {
     /// Open the bucket without reading back what was copied (import 7). Release 0.5.0 would refuse the member.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skip_read_back: bool,
+    /// Copy versions whose bytes don't yield their ETag, if two reads agree (import 9). Release 0.5.0 would refuse the member.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub accept_etags: bool,
     /// The bucket's quota in bytes; 0 removes it. Without a value it stays as it is.
     pub quota: Option<u64>,
     /// Copy only these keys, which the source's lists may hide (import 25). Later passes keep them up to date.
@@ -87,7 +93,39 @@ pub struct ImportStatus {
     pub is_filling: bool,
 }
 
+/// A bucket that is read-only until `esker import finish`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnfinishedImport {
+    /// Its name.
+    pub bucket: String,
+    /// The source's endpoint.
+    pub source: String,
+}
+
+/// The unfinished imports among a page of buckets.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ImportPage {
+    /// In the order of their names. It can be empty although more follow.
+    pub imports: Vec<UnfinishedImport>,
+    /// The parameter `after` of the next page, if there is one.
+    pub next: Option<String>,
+}
+
 impl Client {
+    /// All unfinished imports. It needs `esker:Import` or `esker:GetStatus`.
+    pub async fn unfinished_imports(&self) -> Result<Vec<UnfinishedImport>, Error> {
+        let (mut all, mut after) = (Vec::new(), None::<String>);
+        loop {
+            let page: ImportPage =
+                self.job_call(Call::ListImports.request().query_some("after", after)).await?;
+            all.extend(page.imports);
+            after = page.next;
+            if after.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+
     /// Starts a job of the kind [`COPY`], [`VERIFY`] or [`FINISH`], in place of the bucket's unfinished one.
     pub async fn start_import(&self, kind: &str, bucket: &str, import: &ImportRequest) -> Result<Job, Error> {
         let start = request("kind", kind)?.query("bucket", bucket);

@@ -5,7 +5,7 @@ use super::cluster::erasure::{Erasure, Plan};
 use super::cluster::groups::Groups;
 use super::cluster::status::{ServerDisk, Status};
 use super::cluster::{AddedNode, root_keys, upgrade::Upgrade};
-use super::import::ImportStatus;
+use super::import::{ImportPage, ImportStatus};
 use super::jobs::{Job, JobPage};
 use super::mirrors::{Dismissed, Mirror, MirrorList, SourceBuckets};
 use super::row::Permission::{Any, ByResource, Root};
@@ -109,6 +109,8 @@ calls! {
         ShowJob: GET "Jobs?action=show" "id" -> Job, Lenient, ByResource, One;
         /// Shows where a bucket was imported from.
         ImportOrigin: GET "Jobs?action=origin" "bucket" -> ImportStatus, Lenient, Any(&[Import]), One;
+        /// Lists the buckets whose import is unfinished.
+        ListImports: GET "Jobs?action=imports" "[after]" -> ImportPage, Strict, Any(&[Import, GetStatus]), One;
         /// Encrypts a bucket's unencrypted versions.
         StartEncrypt: POST "Jobs?action=start&kind=encrypt" "bucket" -> Job, Strict, Any(&[EncryptBucket]), Five;
         /// Moves SSE-S3 objects, or all that need the key `from`, to the active key.

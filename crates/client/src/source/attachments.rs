@@ -98,6 +98,30 @@ impl S3Bucket {
         Ok(grants_to_others(&self.subresource(key, version, ACL).await?))
     }
 
+    /// Only Amazon has annotations, and no header reveals them. A version is copied even if they can't be listed.
+    pub(super) async fn lost_annotations(
+        &self,
+        key: &str,
+        version: &SourceVersion,
+    ) -> Result<Option<String>, SourceError> {
+        if self.product != Product::Amazon {
+            return Ok(None);
+        }
+        let list =
+            self.request(Method::GET, key, &version.id).flag("annotation").query("max-annotation-results", 1);
+        match self.client.text(list).await {
+            // Amazon's model names the entries, but not the root.
+            Ok(list) => {
+                Ok(list.contains("<AnnotationEntry").then(|| "its annotations are not kept".to_owned()))
+            }
+            Err(error) if means_none(&error) => Ok(None),
+            Err(error) => match self.explain(key, version, "s3:ListObjectAnnotations", error).await {
+                error if error.is_transient() || error == SourceError::Changed => Err(error),
+                error => Ok(Some(format!("it may have annotations: {error}"))),
+            },
+        }
+    }
+
     async fn request_tags(
         &self,
         key: &str,

@@ -7,7 +7,7 @@ use crate::api::import::{INCOMPLETE, NOT_COPIED, STORAGE_CLASS};
 use esker_s3::md5::Md5;
 use esker_s3::tags::{TagSet, Tagged};
 use esker_types::limits::{PART_NUMBER_MAX, PUT_BYTES_MAX};
-use esker_types::{ETag, VersionId};
+use esker_types::{ETag, StorageClass, VersionId};
 
 /// A fixed reason from [`crate::api::import`], and what applies to this item in particular.
 pub type Finding = (&'static str, String);
@@ -53,10 +53,21 @@ pub fn etag(version: &SourceVersion) -> Result<ETag, SourceError> {
     ETag::parse_any(&version.etag).map_err(|_| SourceError::invalid("its ETag is missing or invalid"))
 }
 
+/// A version's storage class, if Esker has it.
+pub fn storage_class(version: &SourceVersion) -> Option<StorageClass> {
+    StorageClass::ALL.into_iter().find(|class| class.name() == version.storage_class)
+}
+
 /// A note if the version's storage class changes.
 pub fn changed_class(version: &SourceVersion) -> Option<Finding> {
-    let class = version.storage_class.as_str();
-    (!matches!(class, "" | "STANDARD")).then(|| (STORAGE_CLASS, class.to_owned()))
+    let class = &version.storage_class;
+    (!class.is_empty() && storage_class(version).is_none()).then(|| (STORAGE_CLASS, class.clone()))
+}
+
+/// The item and the finding for a line of `--keys` that names nothing. Quoting shows what the eye would miss.
+pub fn missing_key(key: &str) -> (String, Finding) {
+    let hint = if key.trim() == key { "" } else { "; the white space around it is part of the key" };
+    (format!("'{}'", key.escape_debug()), (NOT_COPIED, format!("the source has no such key{hint}")))
 }
 
 /// The sizes of the parts in which an object is stored; none for one body.
@@ -86,6 +97,7 @@ pub fn valid_tags(tags: &[(String, String)]) -> (Vec<(String, String)>, Option<F
 pub fn lost_properties(description: &Description) -> Vec<Finding> {
     let mut lost: Vec<Finding> =
         description.unsupported.iter().map(|header| (INCOMPLETE, format!("{header} is not kept"))).collect();
+    lost.extend(description.annotations.clone().map(|loss| (INCOMPLETE, loss)));
     if description.parts != Parts::Single && part_sizes(description).is_none() {
         lost.push((
             INCOMPLETE,

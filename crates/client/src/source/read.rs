@@ -173,6 +173,7 @@ impl S3Bucket {
         let mut description = stored_properties(version, headers)?;
         description.attachments = self.attachments_with(key, version, method, headers).await?;
         description.parts = self.parts(key, version).await?;
+        description.annotations = self.lost_annotations(key, version).await?;
         Ok(description)
     }
 

@@ -122,4 +122,6 @@ pub struct Description {
     pub encryption: SourceEncryption,
     /// The names of headers that show a property which can't be kept, such as an event hold.
     pub unsupported: Vec<&'static str>,
+    /// What to report if it has annotations, or may have.
+    pub annotations: Option<String>,
 }

@@ -101,6 +101,7 @@ pub(super) fn titled(title: &str, traits: Traits, actions: impl Render) -> Marku
 
 pub(super) fn badges(traits: Traits) -> Markup {
     html! {
+        @if traits.is_importing { (badge(Tone::Warning, "Importing, read-only")) }
         @if traits.is_public { (badge(Tone::Warning, "Public")) }
         @if traits.has_lock { (badge(Tone::Plain, "Locked")) }
         @if traits.is_encrypted { (badge(Tone::Plain, "Encrypted")) }

@@ -27,6 +27,7 @@ pub(crate) struct Traits {
     pub(crate) has_lock: bool,
     /// New objects are encrypted.
     pub(crate) is_encrypted: bool,
+    pub(crate) is_importing: bool,
 }
 
 impl Store {
@@ -43,6 +44,7 @@ impl Store {
             is_true(field(Action::GetBucketPolicyStatus, "policyStatus", "PolicyStatus", "IsPublic").await);
         Traits {
             has_public_policy,
+            is_importing: may.is_importing(),
             is_public: has_public_policy
                 && !is_true(
                     field(Action::GetBucketPublicAccessBlock, "publicAccessBlock", block, restricts).await,

@@ -317,3 +317,30 @@ async fn a_step_that_has_enough_ends_with_the_page_of_the_source() {
     assert_eq!(job["changed"], 511, "{job}");
     assert_eq!(world.source.contents().lists, [None, Some("k500".to_owned())]);
 }
+
+// import 9
+#[tokio::test]
+async fn bytes_that_contradict_their_etag_need_consent_and_two_equal_reads() {
+    let world = world().await;
+    world.source.contents().keys.get_mut("a").unwrap().etag = "ab".repeat(16);
+    assert!(import(&world, "copy", &[]).await.to_string().contains("--accept-etags"));
+    world.source.contents().next_body = Some(vec![7; SIZE].into());
+    assert!(import(&world, "copy", &["acceptEtags"]).await.to_string().contains("two reads gave different"));
+    world.get("/bucket/a").send().await.expect(404);
+    let job = import(&world, "copy", &["acceptEtags"]).await;
+    assert_eq!(job["failures"][0]["reason"], esker_client::api::import::FOREIGN_ETAG);
+
+    // Its new checksum exposes damage here.
+    let flip_a_bit = || world.storage.change(world.storage.blobs().last().unwrap().0, |bytes| bytes[7] ^= 1);
+    flip_a_bit();
+    assert_paused(&import(&world, "finish", &["acceptLosses"]).await, "damaged or lost here");
+    flip_a_bit();
+    assert_done(import(&world, "finish", &[]).await);
+
+    // A copy inherits the ETag, which must not keep it from being encrypted.
+    world.put("/bucket/b", "").header("x-amz-copy-source", "/bucket/a").send().await.expect(200);
+    let (bucket, objects) = (BucketName::parse("bucket").unwrap(), &world.objects);
+    let route = objects.fresh_route(&bucket).await.unwrap();
+    let entry = entry_of(&world, &bucket, &ObjectKey::parse("b").unwrap()).await;
+    objects.encrypt_version(&bucket, route, &entry, &master_key(), &std::convert::identity).await.unwrap();
+}

@@ -6,9 +6,9 @@ use super::page::LocalVersion;
 use super::pass::Pass;
 use super::properties::{hold_to_set, is_etag_md5, retention_differs};
 use super::report::Finding;
-use esker_client::api::import::DIFFERS;
-use esker_client::source::losses::{lost_grants, lost_properties, part_sizes, valid_tags};
-use esker_client::source::{Attachments, Description, SourceEncryption, SourceVersion};
+use esker_client::api::import::{DIFFERS, STORAGE_CLASS};
+use esker_client::source::losses::{lost_grants, lost_properties, part_sizes, storage_class, valid_tags};
+use esker_client::source::{Attachments, DataStream, Description, SourceVersion};
 use esker_index::command::{CommandBody, Governance, PutLegalHold, PutRetention, PutTags};
 use esker_index::query::{Detail, GetLoss, VersionAnswer};
 use esker_index::records::{LossState, ManifestBody, ManifestRecord, ObjectRecord};
@@ -105,6 +105,13 @@ impl Pass<'_> {
         let mut differing = differences(&description, object, answer.manifest.as_ref());
         let is_unchecked = self.mode == Mode::Confirm && !is_etag_md5(&object.etag, &description);
         let md5 = object.etag.parts().is_none().then(|| object.etag.md5());
+        let checksum = object.checksum.as_ref().map(|checksum| checksum.value.clone());
+        // Release 0.5.0 kept no class.
+        if object.storage_class.unless_standard().is_none()
+            && storage_class(version).is_some_and(|it| it != object.storage_class)
+        {
+            findings.push((STORAGE_CLASS, version.storage_class.clone()));
+        }
         let is_intact = if version.size == 0 {
             Ok(true)
         } else if self.cx.request.data
@@ -114,7 +121,14 @@ impl Pass<'_> {
             self.has_same_bytes(key, version, answer).await
         } else if self.reads_back() {
             let _room = self.transfers.room(version.size).await;
-            self.read_back(key, answer).await.map(|read| md5.is_none_or(|md5| md5 == read.md5))
+            match self.read_back(key, answer).await {
+                Ok(read) if md5.is_none_or(|md5| md5 == read.md5) || read.checksum == checksum => Ok(true),
+                // Its ETag may be no MD5, and its checksum of another algorithm.
+                Ok(read) if checksum.is_some() => {
+                    self.source_digests(key, version).await.map(|theirs| theirs == read)
+                }
+                read => read.map(|_| false),
+            }
         } else {
             Ok(true)
         };
@@ -158,12 +172,19 @@ impl Pass<'_> {
         version: &SourceVersion,
         answer: VersionAnswer,
     ) -> Result<bool, Fault> {
-        let filler = self.cx.filler;
         let _room = self.transfers.room(version.size).await;
-        let ours = self.read_back(key, answer).await?;
+        Ok(self.read_back(key, answer).await? == self.source_digests(key, version).await?)
+    }
+
+    async fn source_digests(&self, key: &ObjectKey, version: &SourceVersion) -> Result<Digests, Fault> {
         let (_, data) = self.source().open(key.as_str(), version).await?;
+        self.digests(data).await
+    }
+
+    /// Reads bytes of the source, and stores nothing.
+    pub(super) async fn digests(&self, data: DataStream) -> Result<Digests, Fault> {
         let (body, interruption) = self.transfers.download(data);
-        Ok(filler.objects.digests(body).await.map_err(|error| interruption.explain(error))? == ours)
+        self.cx.filler.objects.digests(body).await.map_err(|error| interruption.explain(error))
     }
 }
 
@@ -175,8 +196,8 @@ fn differences(
 ) -> Vec<&'static str> {
     let parts: Vec<u64> =
         manifest.iter().flat_map(|manifest| &manifest.parts).map(|part| part.size).collect();
-    // Its ETag is no MD5, so it may have been given a checksum here (import 9).
-    let may_have_own = source.checksum.is_none() && source.encryption == SourceEncryption::Kms;
+    // If its ETag is no MD5, it was given a checksum here (import 9).
+    let may_have_own = source.checksum.is_none() && object.etag.parts().is_none();
     let properties = [
         ("headers or metadata", source.headers.to_pairs() != object.headers),
         ("checksum", source.checksum != object.checksum && !may_have_own),

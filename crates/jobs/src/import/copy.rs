@@ -5,12 +5,13 @@ use super::page::LocalVersion;
 use super::pass::Pass;
 use super::properties::is_etag_md5;
 use super::report::Finding;
+use esker_client::api::import::FOREIGN_ETAG;
 use esker_client::source::losses::{
-    NEEDS_KEY_RING, etag, lost_grants, lost_properties, part_sizes, valid_tags, version_id,
+    NEEDS_KEY_RING, etag, lost_grants, lost_properties, part_sizes, storage_class, valid_tags, version_id,
 };
 use esker_client::source::{Description, SourceEncryption, SourceVersion};
 use esker_index::records::Attachments;
-use esker_objects::fill::{FillUpload, GivenObject, GivenVersion};
+use esker_objects::fill::{FillUpload, GivenObject, GivenVersion, WRONG_ETAG};
 use esker_s3::request::{Encryption, NamedKey};
 use esker_types::{ByteRange, ETag, ObjectKey, Timestamp, VersionId, VersionLock, VersioningState};
 
@@ -49,10 +50,15 @@ impl Pass<'_> {
             return self.object(version, &etag, &description).await.map(|_| Vec::new());
         }
         let grants = lost_grants(self.source(), key.as_str(), version).await?;
-        let description = self.transfer(&given, version, &etag).await?;
+        let (description, read) = self.transfer(&given, version, &etag).await?;
         let mut findings = lost_properties(&description);
         findings.extend(valid_tags(&description.attachments.tags).1);
         findings.extend(grants);
+        if let Some(read) = read.filter(|read| *read != etag && is_etag_md5(&etag, &description)) {
+            // The job's row names only the first few.
+            tracing::info!(bucket = %filler.bucket, key = ?key.as_str(), version = ?version.id, "an imported ETag is no MD5");
+            findings.push((FOREIGN_ETAG, format!("its bytes yield {read}, not {etag}")));
+        }
         Ok(findings)
     }
 
@@ -66,29 +72,41 @@ impl Pass<'_> {
         Ok(())
     }
 
+    /// Also returns the ETag that the bytes yield, if they were read twice.
     async fn transfer(
         &self,
         given: &GivenVersion,
         version: &SourceVersion,
         etag: &ETag,
-    ) -> Result<Description, Fault> {
+    ) -> Result<(Description, Option<ETag>), Fault> {
         let (filler, key) = (self.cx.filler, given.key.as_str());
         if etag.parts().is_some() && !etag.is_opaque() {
             let description = self.source().describe(key, version).await?;
             if let Some(sizes) = part_sizes(&description) {
-                let object = self.object(version, etag, &description).await?;
-                self.copy_parts(given, version, &object, sizes).await?;
-                return Ok(description);
+                let mut object = self.object(version, etag, &description).await?;
+                let read = self.first_read(key, version, etag, sizes).await?;
+                object.expected = read.clone().or(object.expected);
+                self.copy_parts(given, version, &object, sizes)
+                    .await
+                    .map_err(|it| with_remedy(it, read.as_ref()))?;
+                return Ok((description, read));
             }
         }
+        let read = match etag.parts() {
+            None => self.first_read(key, version, etag, &[version.size]).await?,
+            Some(_) => None,
+        };
         let _room = self.transfers.room(version.size).await;
         let (description, data) = self.source().open(key, version).await?;
         let mut object = self.object(version, etag, &description).await?;
         // The source may name parts now that it did not a moment ago.
-        object.is_etag_md5 &= etag.parts().is_none();
+        object.expected = read.clone().or(object.expected).filter(|_| etag.parts().is_none());
         let (body, interruption) = self.transfers.download(data);
-        filler.write_body(given, &object, body).await.map_err(|error| interruption.explain(error))?;
-        Ok(description)
+        filler
+            .write_body(given, &object, body)
+            .await
+            .map_err(|error| with_remedy(interruption.explain(error), read.as_ref()))?;
+        Ok((description, read))
     }
 
     async fn copy_parts(
@@ -151,10 +169,15 @@ impl Pass<'_> {
         Ok(GivenObject {
             size: version.size,
             etag: etag.clone(),
-            is_etag_md5: is_etag_md5(etag, description),
+            expected: is_etag_md5(etag, description).then(|| etag.clone()),
             checksum: description.checksum.clone(),
             headers: description.headers.to_pairs(),
-            attachments: Attachments { tags, lock, ..Attachments::default() },
+            attachments: Attachments {
+                tags,
+                lock,
+                storage_class: storage_class(version).unwrap_or_default(),
+                ..Attachments::default()
+            },
             encryption: self.encryption(description.encryption).await?,
         })
     }
@@ -172,5 +195,15 @@ impl Pass<'_> {
             None if self.cx.request.unencrypted => Ok(Encryption::Unsaid),
             None => Err(Fault::Item(NEEDS_KEY_RING.to_owned())),
         }
+    }
+}
+
+fn with_remedy(fault: Fault, first_read: Option<&ETag>) -> Fault {
+    match fault {
+        Fault::Item(cause) if cause == WRONG_ETAG => Fault::Item(match first_read {
+            Some(_) => "two reads gave different bytes; check the source and the network".to_owned(),
+            None => format!("{cause}; if it is intact, pass --accept-etags"),
+        }),
+        other => other,
     }
 }

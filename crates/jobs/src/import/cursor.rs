@@ -47,6 +47,9 @@ pub(super) struct Cursor {
     /// How many versions its passes have compared.
     #[serde(default)]
     pub(super) compared: u64,
+    /// Whether a step has found that the source draws ETags at random. A later one may have only multipart objects to judge by.
+    #[serde(default)]
+    pub(super) has_random_etags: bool,
     is_second_pass: bool,
     has_losses: bool,
     pub(super) is_changing: bool,

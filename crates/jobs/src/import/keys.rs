@@ -10,7 +10,7 @@ use super::removals::{Gone, Removal};
 use super::report::{Finding, version_name};
 use super::transfers::VERSIONS_IN_FLIGHT;
 use esker_client::api::import::{DATE_SHIFTED, DIFFERS, NOT_COPIED, STILL_CHANGING};
-use esker_client::source::losses::{SKEW_MILLIS_MAX, changed_class, lost_history};
+use esker_client::source::losses::{SKEW_MILLIS_MAX, changed_class, lost_history, missing_key};
 use esker_client::source::{Configuration, KeyVersions, NULL_ID, SourceError, SourceVersion};
 use esker_index::command::ChangeJob;
 use esker_objects::refusal::s3_error;
@@ -59,6 +59,13 @@ impl Pass<'_> {
                 .filter_map(|(key, task)| Some((key.name.clone(), key.erased_by(*task)?.clone())))
                 .collect();
             self.approve(&erased, removable).await?;
+            if planned.iter().any(|(_, task)| matches!(task, Task::Write(_))) {
+                let mut versions = Vec::new();
+                for key in &keys {
+                    versions.extend(key.source.iter().map(|version| (key.name.as_str(), version)));
+                }
+                self.survey_etags(versions).await?;
+            }
         }
 
         let gone = Gone::default();
@@ -95,7 +102,8 @@ impl Pass<'_> {
             KeyVersions::TooLarge => return None,
         };
         if !is_hidden && source.is_empty() && local.is_empty() && !self.cx.request.keys.is_empty() {
-            self.report.add(&key, (NOT_COPIED, "the source has no such key".to_owned()));
+            let (item, finding) = missing_key(&key);
+            self.report.add(&item, finding);
         }
         match ObjectKey::parse(key.as_str()) {
             Ok(name) => Some(Key { name, source, local, is_hidden }),

@@ -6,8 +6,10 @@
 mod compare;
 mod copy;
 mod cursor;
+mod etags;
 mod fault;
 mod keys;
+mod list;
 mod page;
 mod pass;
 mod plan;
@@ -24,6 +26,7 @@ mod start;
 mod transfers;
 
 pub(crate) use cursor::{Goal, compared};
+pub(crate) use list::unfinished;
 pub(crate) use pass::{StepContext, step};
 pub(crate) use request::{open_keys, parse_request, seal_keys};
 pub use sources::{HttpSources, ImportSource, Sources};

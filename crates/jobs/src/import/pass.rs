@@ -7,7 +7,7 @@ use super::report::{Finding, Report, failures};
 use super::transfers::Transfers;
 use super::{Goal, ImportSource};
 use crate::remover::Remover;
-use esker_client::api::import::{DIFFERS, ImportRequest, STILL_CHANGING, is_note};
+use esker_client::api::import::{DIFFERS, FOREIGN_ETAG, ImportRequest, STILL_CHANGING, is_note};
 use esker_client::source::SourceBucket;
 use esker_client::source::losses::lost_uploads;
 use esker_index::command::{CommandBody, FinishFilling, Guard, StepEnd};
@@ -16,6 +16,7 @@ use esker_index::records::JobRecord;
 use esker_objects::fill::Filler;
 use esker_s3::{ErrorCode, S3Error};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 /// What a job brings to a step.
 #[derive(Clone, Copy)]
@@ -37,6 +38,7 @@ pub(super) struct Pass<'a> {
     pub(super) bucket: BucketSummary,
     pub(super) transfers: Transfers,
     pub(super) report: Report,
+    pub(super) has_random_etags: AtomicBool,
 }
 
 /// Takes the step at a job's cursor. Returns its end, and the command that must commit with it.
@@ -58,7 +60,14 @@ async fn attempt(cx: StepContext<'_>) -> Result<(StepEnd, Option<CommandBody>), 
         cursor.removable = bucket.versions / 100;
     }
     let (mode, transfers) = (cursor.mode(cx.goal), Transfers::new(cx.request.rate));
-    let pass = Pass { cx, mode, bucket, transfers, report: Report::default() };
+    let pass = Pass {
+        cx,
+        mode,
+        bucket,
+        transfers,
+        report: Report::default(),
+        has_random_etags: cursor.has_random_etags.into(),
+    };
     let stage = match &cursor.stage {
         Stage::Settings => pass.settings().await.map(|()| Some(Stage::Keys(None)))?,
         Stage::Keys(after) => {
@@ -69,7 +78,10 @@ async fn attempt(cx: StepContext<'_>) -> Result<(StepEnd, Option<CommandBody>), 
     if stage.is_none() && cx.goal == Goal::Finish {
         pass.count_changes(&mut cursor).await?;
     }
-    let findings = if cursor.reports(cx.goal) { pass.report.into_findings() } else { Vec::new() };
+    cursor.has_random_etags = pass.has_random_etags.into_inner();
+    let mut findings = pass.report.into_findings();
+    // Only the pass that copies a version learns that its ETag is no MD5.
+    findings.retain(|(reason, _)| cursor.reports(cx.goal) || *reason == FOREIGN_ETAG);
     for (reason, item) in &findings {
         cursor.record(reason);
         if !is_note(reason) {

@@ -27,7 +27,7 @@ impl Kind for Import {
         Box::pin(async move {
             let (objects, bucket) = (&*jobs.objects, bucket_name(required(given, "bucket")?)?);
             let request = import::parse_request(body, self.0)?;
-            if request.skip_read_back {
+            if request.skip_read_back || request.accept_etags {
                 objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Six)?;
             }
             // Even a start that fails has made this node call the address.

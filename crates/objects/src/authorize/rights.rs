@@ -125,6 +125,11 @@ impl BucketRights<'_> {
         self.is_missing
     }
 
+    /// Whether it refuses writes until its import is finished.
+    pub fn is_importing(&self) -> bool {
+        self.bucket.as_ref().is_some_and(|bucket| bucket.is_filling() && !bucket.is_filling_fork())
+    }
+
     /// Whether an action on the bucket itself is allowed.
     pub fn on_bucket(&self, action: Action) -> bool {
         self.with(action, &|context| context)
@@ -142,6 +147,9 @@ impl BucketRights<'_> {
 
     /// Whether an action may be allowed on some key that begins with the prefix. If not, it is allowed on none.
     pub fn under(&self, action: Action, prefix: &str) -> bool {
+        if self.is_importing() && matches!(action, Action::PutObject | Action::DeleteObject) {
+            return false;
+        }
         self.bucket.as_deref().is_none_or(|bucket| {
             let resource = Resource::Prefix { bucket: bucket.name.as_str(), prefix };
             self.rights.allows(&Need::new(action, resource, Owner::Bucket(bucket)), &|context| context)

@@ -9,8 +9,11 @@ use esker_s3::body::BodySummary;
 use esker_s3::checksum::ChecksumState;
 use esker_s3::checksum::multipart::{PartsChecksumError, multipart_checksum, multipart_etag};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{Checksum, ChecksumAlgorithm};
+use esker_types::{Checksum, ChecksumAlgorithm, ETag};
 use std::collections::VecDeque;
+
+/// The message of the `BadDigest` for bytes that don't yield [`GivenObject::expected`].
+pub const WRONG_ETAG: &str = "its bytes at the source don't match its ETag";
 
 /// The digests of a stream, to compare it with another.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,7 +21,8 @@ pub struct Digests {
     size: u64,
     /// The MD5 of all bytes.
     pub md5: [u8; 16],
-    checksum: Option<Checksum>,
+    /// Their CRC64NVME.
+    pub checksum: Option<Checksum>,
 }
 
 impl Objects {
@@ -45,7 +49,7 @@ impl Checker {
         let checksum = object.checksum.as_ref().filter(|checksum| checksum.composite_of.is_none());
         Checker {
             size: object.size,
-            md5: object.is_etag_md5.then(|| object.etag.md5()),
+            md5: object.expected.as_ref().map(ETag::md5),
             checksum: checksum.map(|checksum| checksum.value.clone()),
             state: checksum.map(|checksum| ChecksumState::new(checksum.value.algorithm())),
             received: 0,
@@ -80,7 +84,7 @@ impl Transform for Checker {
             return Err(mismatch("size"));
         }
         if self.md5.is_some_and(|expected| expected != md5) {
-            return Err(mismatch("ETag"));
+            return Err(S3Error::message(ErrorCode::BadDigest, WRONG_ETAG));
         }
         if self.checksum.is_some() && self.checksum != checksum {
             return Err(mismatch("checksum"));
@@ -99,8 +103,8 @@ pub(super) fn check_parts(object: &GivenObject, parts: &[PartRecord]) -> Result<
         return Err(mismatch("size"));
     }
     let etag = multipart_etag(parts.iter().map(|part| part.etag.clone()));
-    if object.is_etag_md5 && etag.as_ref() != Some(&object.etag) {
-        return Err(mismatch("ETag"));
+    if object.expected.is_some() && etag != object.expected {
+        return Err(S3Error::message(ErrorCode::BadDigest, WRONG_ETAG));
     }
     let Some(expected) = &object.checksum else { return Ok(()) };
     let algorithm = expected.value.algorithm();
@@ -124,15 +128,15 @@ mod tests {
     use esker_index::records::Attachments;
     use esker_s3::md5::Md5;
     use esker_s3::request::Encryption;
-    use esker_types::{ChecksumType, ETag, ObjectChecksum, Timestamp};
+    use esker_types::{ChecksumType, ObjectChecksum, Timestamp};
 
     const CRC: ChecksumAlgorithm = ChecksumAlgorithm::Crc32;
 
     fn object(etag: ETag, checksum: ObjectChecksum) -> GivenObject {
         GivenObject {
             size: 4,
+            expected: Some(etag.clone()),
             etag,
-            is_etag_md5: true,
             checksum: Some(checksum),
             headers: Vec::new(),
             attachments: Attachments::default(),
@@ -150,7 +154,7 @@ mod tests {
     fn a_body_must_match_every_digest_that_can_be_checked() {
         let checksum = ObjectChecksum { value: ChecksumState::of(CRC, b"abcd"), composite_of: None };
         let plain = object(ETag::of_body(Md5::of(b"abcd")), checksum.clone());
-        let opaque = GivenObject { is_etag_md5: false, ..plain.clone() };
+        let opaque = GivenObject { expected: None, ..plain.clone() };
         let composite = ObjectChecksum { composite_of: Some(2), ..checksum };
         let unchecked = GivenObject { checksum: Some(composite), ..opaque.clone() };
         let check = |object: &GivenObject, bytes: &'static [u8]| {
@@ -185,7 +189,7 @@ mod tests {
         let checksums: Vec<_> = right.iter().map(|part| (part.checksums[0].clone(), part.size)).collect();
         for kind in [ChecksumType::Composite, ChecksumType::FullObject] {
             let plain = object(etag.clone(), multipart_checksum(CRC, kind, &checksums).unwrap());
-            let opaque = GivenObject { is_etag_md5: false, ..plain.clone() };
+            let opaque = GivenObject { expected: None, ..plain.clone() };
             assert_eq!(verdict(check_parts(&plain, &right)), "ok");
             assert_eq!(verdict(check_parts(&plain, &parts(["ab", "cd"]))), "ETag");
             assert_eq!(verdict(check_parts(&opaque, &parts(["abc", "X"]))), "checksum");

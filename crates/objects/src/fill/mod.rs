@@ -1,11 +1,11 @@
 //! Writes versions into a filling bucket as another store had them (import 8, 9, 34, 35).
 //!
-//! **Architecture Invariant:** bytes that contradict their size, ETag or checksum are never committed as a version.
+//! **Architecture Invariant:** bytes that contradict their size, checksum or expected MD5 are never committed as a version.
 
 mod digests;
 mod upload;
 
-pub use digests::Digests;
+pub use digests::{Digests, WRONG_ETAG};
 pub use upload::{FillUpload, StagedUpload};
 
 use crate::data::{Source, VersionReader};
@@ -60,8 +60,8 @@ pub struct GivenObject {
     pub size: u64,
     /// Kept as given.
     pub etag: ETag,
-    /// Whether the ETag derives from the MD5 of the body or of the parts, and so is checked.
-    pub is_etag_md5: bool,
+    /// The ETag that the MD5 of the body or of the parts must yield: the given one, or that of an earlier read.
+    pub expected: Option<ETag>,
     /// Kept as given, and checked unless it depends on unknown parts.
     pub checksum: Option<ObjectChecksum>,
     /// Stored headers.
@@ -142,8 +142,8 @@ impl Filler<'_> {
             inline_bytes_max: self.objects.settings.inline_bytes_max,
             key: encryption.as_ref().map(|new| &new.data),
         };
-        // Encrypting it later checks its bytes, and without a checksum would take its ETag for their MD5.
-        let needs_checksum = encryption.is_none() && !object.is_etag_md5 && object.etag.parts().is_none();
+        // Encrypting or copying it later checks its bytes, and without a checksum would take its ETag for their MD5.
+        let needs_checksum = object.expected.as_ref() != Some(&object.etag) && object.etag.parts().is_none();
         let command = |content: &Content, _, data| {
             let computed = content.checksum.clone().map(|value| ObjectChecksum { value, composite_of: None });
             let new = NewObject {

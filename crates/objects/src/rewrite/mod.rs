@@ -16,7 +16,7 @@ use esker_index::query::VersionEntry;
 use esker_s3::body::BodySummary;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
-use esker_types::{BucketName, ByteRange, Checksum, ETag, FormatLevel, ObjectKey, Sequence};
+use esker_types::{BucketName, ByteRange, Checksum, ETag, FormatLevel, ObjectKey};
 use std::collections::VecDeque;
 
 impl Objects {
@@ -38,7 +38,7 @@ impl Objects {
         let plain = object.record.manifest.filter(|_| self.metadata.level(route.group) >= FormatLevel::Five);
         let whole = ByteRange::whole(object.record.size);
         let reader = self.read(&mut object, None, whole).await?;
-        let mut body = self.pipeline(reader, KnownDigests::of(bucket, &object, entry.sequence));
+        let mut body = self.pipeline(reader, KnownDigests::of(bucket, &object));
         let key = DataKey::draw(&*self.random, master.mode);
         let inline_bytes_max = self.settings.inline_bytes_max;
         // Always the incarnation that was read: a later one counts its sequences anew.
@@ -78,12 +78,11 @@ struct KnownDigests {
 }
 
 impl KnownDigests {
-    fn of(bucket: &BucketName, object: &FoundObject, sequence: Sequence) -> KnownDigests {
+    fn of(bucket: &BucketName, object: &FoundObject) -> KnownDigests {
         let record = &object.record;
         let checksum = record.checksum.as_ref().filter(|checksum| checksum.composite_of.is_none());
-        // An imported version's sequence is its date. Its ETag may only look like an MD5 (import 9), so its checksum decides.
-        let is_doubtful = sequence.0 == object.last_modified.0 && checksum.is_some();
-        let is_md5 = record.parts.is_none() && record.etag.parts().is_none() && !is_doubtful;
+        // The ETag of an imported version, or of its copy, may only look like an MD5 (import 9). It then has a checksum.
+        let is_md5 = record.parts.is_none() && record.etag.parts().is_none() && checksum.is_none();
         KnownDigests {
             bucket: bucket.clone(),
             key: object.key.clone(),

@@ -27,10 +27,7 @@ impl Objects {
     ) -> Result<Written, S3Error> {
         let parts = source.manifest.as_ref().map(|manifest| manifest.parts.clone()).unwrap_or_default();
         let reader = self.read(source, key, ByteRange::whole(source.record.size)).await?;
-        let mut digests = KnownDigests::of(from, source, source.sequence);
-        // The source may be a copy of an imported object, whose ETag only looks like an MD5 (import 9).
-        digests.etag.take_if(|_| digests.checksum.is_some() || source.record.etag.is_opaque());
-        let mut body = self.pipeline(wrap(reader), digests);
+        let mut body = self.pipeline(wrap(reader), KnownDigests::of(from, source));
         self.put_like(new, &mut body, Some((&source.record, &parts)), guard).await
     }
 }

@@ -45,7 +45,8 @@ impl Checker<'_> {
         for key in self.options.keys(&name) {
             match bucket.versions(key).await? {
                 KeyVersions::Listed(versions) if versions.is_empty() => {
-                    scan.survey.findings.add_item(NOT_COPIED, "the source has no such key", key);
+                    let (item, (reason, cause)) = losses::missing_key(key);
+                    scan.survey.findings.add_item(reason, &cause, &item);
                 }
                 hidden @ KeyVersions::Hidden(_) => scan.add_key(key, hidden).await?,
                 // The walk has counted it.

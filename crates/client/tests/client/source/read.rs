@@ -216,3 +216,30 @@ async fn a_store_without_versions_has_null_versions() {
     let requests = ["GET /b?list-type=2&encoding-type=url&prefix=&start-after=d", "GET /b/k range=bytes=0-0"];
     assert_eq!(store.requests(), requests);
 }
+
+// import 10
+#[tokio::test(start_paused = true)]
+async fn amazon_is_asked_for_annotations_and_a_refusal_is_not_taken_for_none() {
+    let (store, client) = Store::new(&[]);
+    store.answer_with(|line| {
+        let mut reply = captured(if line.contains("?versions") { "minio empty" } else { "501" });
+        reply.headers_mut().insert("server", "AmazonS3".try_into().unwrap());
+        reply
+    });
+    let bucket = S3Bucket::connect(client, "b").await.unwrap();
+    let plain = version(&store, &bucket, "plain", "minio list plain").await;
+    for (status, body, expected) in [
+        (200, "<L><Annotations/></L>", None),
+        (200, "<L><Annotations><AnnotationEntry/></Annotations></L>", Some("annotations are not kept")),
+        (403, "<Error><Code>AccessDenied</Code></Error>", Some("grant s3:ListObjectAnnotations")),
+    ] {
+        let list = format!("versionId={}&annotation", plain.id);
+        store.answer_with(move |line| match line.contains(&list) {
+            true => http::Response::builder().status(status).body(Bytes::from(body)).unwrap(),
+            false => captured(if line.contains("&tagging") { "minio no tags" } else { "minio get plain" }),
+        });
+        let lost =
+            esker_client::source::losses::lost_properties(&bucket.describe("plain", &plain).await.unwrap());
+        assert!(expected.map_or(lost.is_empty(), |text| lost[0].1.contains(text)), "{lost:?}");
+    }
+}

@@ -219,6 +219,9 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         (heading)
         (frame.tabs("Objects"))
         @if let Some(mirror) = &mirror { (mirror) }
+        @else if may.is_importing() {
+            p.notice.warning { "This bucket is being imported, and is read-only until " code { "esker import finish" } " opens it." }
+        }
         @else if matches!(versioning, Versioning::Off | Versioning::Suspended) {
             div.notice.warning {
                 p { "Versioning is not on, so overwriting or deleting an object can’t be undone." }

@@ -38,6 +38,8 @@ pub struct Contents {
     /// Whether reading an object fails with a transient error. Everything else still works.
     pub resets_reads: bool,
     pub is_archived: bool,
+    /// What `body` becomes after the next read.
+    pub next_body: Option<Bytes>,
     /// Whether the address is switched to the importing cluster when a pass ends.
     pub switches_after_pass: bool,
     pub is_switched: bool,
@@ -124,13 +126,17 @@ impl SourceBucket for FakeSource {
     }
 
     async fn read(&self, _: &str, _: &SourceVersion, range: ByteRange) -> Result<DataStream, SourceError> {
-        let contents = self.contents();
+        let mut contents = self.contents();
         if contents.resets_reads {
             let reason = "the connection was reset".to_owned();
             return Err(Error::Unreachable { endpoint: URL.to_owned(), reason }.into());
         }
         let [first, last] = [range.first, range.last].map(|at| usize::try_from(at).unwrap());
-        Ok(stream::iter([Ok::<Bytes, SourceError>(contents.body.slice(first..=last))]).boxed())
+        let bytes = contents.body.slice(first..=last);
+        if let Some(next) = contents.next_body.take() {
+            contents.body = next;
+        }
+        Ok(stream::iter([Ok::<Bytes, SourceError>(bytes)]).boxed())
     }
 
     async fn has_grants(&self, _: &str, _: &SourceVersion) -> Result<bool, SourceError> {

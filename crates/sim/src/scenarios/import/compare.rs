@@ -8,9 +8,10 @@ use esker_index::query::{Detail, GetOrigin, GetStripes, KeyFilter, Listed, Versi
 use esker_objects::find_version::{FoundObject, Wanted};
 use esker_objects::view::Listing;
 use esker_s3::S3Error;
+use esker_s3::checksum::ChecksumState;
 use esker_s3::request::ObjectHeaders;
 use esker_types::limits::LIST_KEYS_MAX;
-use esker_types::{Code, Moment, Sequence, Timestamp};
+use esker_types::{ChecksumAlgorithm, Code, Moment, Sequence, Timestamp};
 use futures::future::try_join_all;
 
 /// There is a view just after one version in so many.
@@ -77,6 +78,10 @@ async fn in_version(
         description.attachments = Attachments { tags, lock: object.lock };
         description.headers = ObjectHeaders::from_pairs(object.headers.iter().cloned());
         description.checksum.clone_from(&object.checksum);
+        // An object whose ETag is no MD5 gets a checksum of its own (import 9).
+        description
+            .checksum
+            .take_if(|own| own.value == ChecksumState::of(ChecksumAlgorithm::Crc64Nvme, &wanted.data()));
         if object.parts.is_some() {
             let manifest = find(session, entry, Detail::Manifest).await?.manifest;
             let parts = manifest.iter().flat_map(|manifest| &manifest.parts);

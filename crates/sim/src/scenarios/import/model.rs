@@ -91,11 +91,13 @@ pub(super) struct Model {
     random: SeededRandom,
     /// Gives out the values, so that the final checks read these objects as they do any other.
     oracle: Oracle,
+    /// Whether it is a `minio --no-compat`, where only a second read can expose wrong bytes (import 9).
+    pub(super) has_random_etags: bool,
 }
 
 impl Model {
     pub(super) fn new(random: SeededRandom, oracle: Oracle) -> Model {
-        Model { keys: BTreeMap::new(), now: CREATED, random, oracle }
+        Model { keys: BTreeMap::new(), now: CREATED, random, oracle, has_random_etags: false }
     }
 
     /// Writes the history that precedes the import.
@@ -222,7 +224,12 @@ impl Model {
             let sizes = [&PART_SIZES[..], &[size - PART_SIZES.iter().sum::<u64>()]].concat();
             let etag = etag_of_parts(data, &sizes);
             description.parts = Parts::Sizes(sizes);
-            etag.to_string()
+            match etag.parts().filter(|_| self.has_random_etags) {
+                Some(parts) => format!("{:032x}-{parts}", self.random.u64()),
+                None => etag.to_string(),
+            }
+        } else if self.has_random_etags {
+            self.random.uuid_v4().simple().to_string()
         } else if self.random.chance(1, 6) {
             // Its ETag is no MD5, so only its checksum can expose wrong bytes (import 9).
             let checksum = ChecksumState::of(ChecksumAlgorithm::Crc32, &data);

@@ -3,6 +3,7 @@
 use super::model::{CREATED, Change, Model, Version};
 use crate::oracle::Oracle;
 use crate::scenarios::expiry::RULES;
+use crate::world::deal::card;
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_client::Error;
@@ -59,8 +60,10 @@ impl ModelSource {
     /// An empty one. It has random numbers of its own, so it changes nothing in a seed that does not use it.
     pub fn new(seed: u64, oracle: Oracle) -> ModelSource {
         let random = SeededRandom::new(!seed);
+        let mut model = Model::new(random.fork(), oracle.clone());
+        model.has_random_etags = card(seed, "import") == 2;
         let state = State {
-            model: Model::new(random.fork(), oracle.clone()),
+            model,
             changes: Change::ALL.to_vec(),
             errors: ERRORS,
             damages: vec![Damage::BrokenOff, Damage::WrongByte, Damage::BrokenOff],
@@ -163,7 +166,8 @@ impl Sources for ModelSource {
     ) -> BoxFuture<'a, Result<ImportSource, SourceError>> {
         Box::pin(async move {
             self.request().await?;
-            Ok(ImportSource { bucket: Arc::new(self.clone()), product: Product::Other, status: None })
+            let product = if self.lock().model.has_random_etags { Product::Minio } else { Product::Other };
+            Ok(ImportSource { bucket: Arc::new(self.clone()), product, status: None })
         })
     }
 }
