@@ -155,5 +155,7 @@ with other_esker("--key-ring", "ring") as far_esker:
 with seaweedfs() as far_weed:
     everything_arrives(far_weed, "weed")
     esker.put("weed", "old\\0", "not for old/0")
-    assert settle("weed")[0]["failed"] == 1 and far_weed.ok("GET", "/copy/old/0").body == b"0"
+    for reserved in ["old/0.versions/x", ".uploads/x"]:
+        esker.put("weed", reserved, "x")
+    assert settle("weed")[0]["failed"] == 3 and far_weed.ok("GET", "/copy/old/0").body == b"0"
 print("ok")

@@ -1,8 +1,10 @@
 //! A bucket's replication rules as they are stored, which versions they select, and the status of a version (changes 28, 31).
 
 use esker_index::query::DestinationStatus;
+use esker_index::records::ObjectRecord;
 use esker_s3::replication::{ReplicationConfiguration, ReplicationRule, ReplicationStatus};
 use esker_s3::xml::read::replication_configuration;
+use esker_seal::EncryptionMode;
 use esker_types::{BucketName, Sequence};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -27,6 +29,8 @@ pub struct Candidate<'a> {
     pub sequence: Sequence,
     /// Its tags; none to ask whether any tags would do.
     pub tags: Option<&'a [(String, String)]>,
+    /// Its record; none for a delete marker, or to ask whether any object would do.
+    pub object: Option<&'a ObjectRecord>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -75,9 +79,12 @@ impl Replication {
     }
 
     fn selecting(&self, destination: &str, version: Candidate<'_>) -> impl Iterator<Item = &ReplicationRule> {
+        let envelope = version.object.and_then(|object| object.envelope.as_ref());
+        let is_kms = envelope.is_some_and(|envelope| envelope.mode == EncryptionMode::Named);
         self.rules_for(destination).filter_map(move |(rule, since)| {
             let selects = (version.sequence > since || rule.sends_existing())
                 && version.key.starts_with(rule.prefix())
+                && (!is_kms || rule.sends_kms_objects())
                 && version.tags.is_none_or(|tags| rule.accepts_tags(tags));
             selects.then_some(rule)
         })
@@ -168,7 +175,7 @@ mod tests {
     }
 
     fn version(key: &str, sequence: u64) -> Candidate<'_> {
-        Candidate { key, sequence: Sequence(sequence), tags: Some(&[]) }
+        Candidate { key, sequence: Sequence(sequence), tags: Some(&[]), object: None }
     }
 
     #[test]

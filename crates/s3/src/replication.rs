@@ -1,7 +1,7 @@
 //! A bucket's replication rules: which objects are copied to which buckets of another store (changes 28).
 
 use crate::lifecycle::{Condition, Filter};
-use esker_types::BucketName;
+use esker_types::{BucketName, FormatLevel};
 
 /// Marks the requests of a replication, so that a bucket that replicates itself can refuse them (changes 30).
 pub const REPLICA_HEADER: &str = "x-esker-replica";
@@ -34,6 +34,28 @@ pub struct ReplicationRule {
     pub priority: Option<u32>,
     pub(crate) markers: Option<bool>,
     pub(crate) existing: Option<bool>,
+    pub(crate) criteria: Option<Criteria>,
+    /// For each of [`TIMINGS`].
+    pub(crate) timings: [Option<DisabledTiming>; 2],
+    /// Whether it says that `UseSourceMultiRegionKey` is disabled.
+    pub(crate) declines_source_key: bool,
+}
+
+/// Elements of a destination that can only be disabled, each with its child that holds minutes.
+pub(crate) const TIMINGS: [(&str, &str); 2] = [("ReplicationTime", "Time"), ("Metrics", "EventThreshold")];
+
+/// One of [`TIMINGS`]. It has no effect, and is kept to be read back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct DisabledTiming {
+    pub(crate) minutes: Option<u32>,
+}
+
+/// The statuses in `SourceSelectionCriteria`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Criteria {
+    pub(crate) kms_objects: Option<bool>,
+    /// Never enabled.
+    pub(crate) replica_modifications: Option<bool>,
 }
 
 /// The value of `x-amz-replication-status`. With several destinations, the greatest counts.
@@ -58,7 +80,22 @@ impl ReplicationStatus {
     }
 }
 
+impl ReplicationConfiguration {
+    /// The level from which all nodes can read it.
+    pub fn level(&self) -> FormatLevel {
+        let is_extended = |rule: &ReplicationRule| {
+            rule.criteria.is_some() || rule.timings != [None; 2] || rule.declines_source_key
+        };
+        if self.rules.iter().any(is_extended) { FormatLevel::Six } else { FormatLevel::Five }
+    }
+}
+
 impl ReplicationRule {
+    /// Whether it sends objects with SSE-KMS. Unlike Amazon's rules, it does unless it says otherwise.
+    pub fn sends_kms_objects(&self) -> bool {
+        self.criteria.and_then(|criteria| criteria.kms_objects).unwrap_or(true)
+    }
+
     /// Whether it sends delete markers. Rules in the older form, with a bare `Prefix`, always do.
     pub fn sends_markers(&self) -> bool {
         self.markers.unwrap_or(true)

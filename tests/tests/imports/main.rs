@@ -38,6 +38,13 @@ fn seaweedfs_is_imported_with_its_history() {
     script_passes(&Server::start(), "import_seaweedfs.py", &[]);
 }
 
+// changes 29, 31
+#[test]
+fn no_key_stalls_or_damages_a_replication_to_minio() {
+    let options = Options::default().env("ESKER_KEY_RING", &format!("first = {}\n", base64(&bytes(1, 32))));
+    script_passes(&Server::start_with(options), "replication_minio.py", &[]);
+}
+
 // changes 28 to 31
 #[test]
 #[ignore = "only with --long: kills replicates to MinIO"]

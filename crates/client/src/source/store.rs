@@ -22,6 +22,20 @@ pub enum Product {
     Other,
 }
 
+impl Product {
+    /// The known product that the headers of any reply reveal, or else the store's list of buckets.
+    pub fn of(headers: &HeaderMap, list: &Element) -> Option<Product> {
+        match header(headers, "server").split([' ', '/']).next() {
+            Some("MinIO") => Some(Product::Minio),
+            Some("AmazonS3") => Some(Product::Amazon),
+            Some("Esker") => Some(Product::Esker),
+            Some("SeaweedFS") => Some(Product::SeaweedFs),
+            // MinIO names this owner whoever asks, also through a proxy.
+            _ => (list.field("Owner/DisplayName") == "minio").then_some(Product::Minio),
+        }
+    }
+}
+
 /// A bucket in the store's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreBucket {
@@ -35,15 +49,7 @@ pub struct StoreBucket {
 pub async fn product(client: &Client) -> Result<Product, SourceError> {
     let reply = client.exchange(Request::new(Method::GET, "/").query("max-buckets", 1)).await?;
     let list = Element::parse_reply(reply.body(), "ListAllMyBucketsResult").unwrap_or_default();
-    Ok(match header(reply.headers(), "server").split([' ', '/']).next() {
-        Some("MinIO") => Product::Minio,
-        Some("AmazonS3") => Product::Amazon,
-        Some("Esker") => Product::Esker,
-        Some("SeaweedFS") => Product::SeaweedFs,
-        // MinIO names this owner whoever asks, also through a proxy.
-        _ if list.field("Owner/DisplayName") == "minio" => Product::Minio,
-        _ => Product::Other,
-    })
+    Ok(Product::of(reply.headers(), &list).unwrap_or(Product::Other))
 }
 
 /// The buckets that the store lists for the client's credentials.

@@ -29,7 +29,12 @@ pub(crate) fn refuse_replica(cx: OpContext<'_>, headers: &HeaderMap) -> Result<(
 
 /// Adds the status of an object that a rule selects. Views have none.
 pub(super) async fn with_status(cx: OpContext<'_>, reply: Reply, object: &FoundObject) -> Reply {
-    let version = Candidate { key: object.key.as_str(), sequence: object.sequence, tags: None };
+    let version = Candidate {
+        key: object.key.as_str(),
+        sequence: object.sequence,
+        tags: None,
+        object: Some(&object.record),
+    };
     let Some(rules) = rules(cx).filter(|rules| cx.at.is_none() && rules.selects(version)) else {
         return reply;
     };
@@ -55,7 +60,12 @@ async fn status(
             .unwrap_or_default(),
         false => Vec::new(),
     };
-    let version = Candidate { key: key.as_str(), sequence: object.sequence, tags: Some(&tags) };
+    let version = Candidate {
+        key: key.as_str(),
+        sequence: object.sequence,
+        tags: Some(&tags),
+        object: Some(&object.record),
+    };
     let group = cx.route()?.group;
     let destinations = cx.core.metadata.ask(group, GetReplication { bucket: object.bucket }).await?;
     let mut is_current = object.was_asked_as_current().then_some(true);

@@ -25,7 +25,7 @@ pub(super) async fn put(
     }
     let (route, summary) = cx.core.bucket(&bucket.bound).await?;
     for group in [GroupId::DIRECTORY, route.group] {
-        cx.core.metadata.needs_level(group, FormatLevel::Five)?;
+        cx.core.metadata.needs_level(group, configuration.level())?;
     }
     if summary.versioning != VersioningState::Enabled {
         return Err(invalid(

@@ -1,6 +1,8 @@
 //! Carries out one task of a replication, as the user who set the rules (changes 29).
 
-use super::upload::{Destination, ENCRYPTION, Fault};
+use super::encryption::ENCRYPTION;
+use super::paths::Turn;
+use super::upload::{Destination, Fault};
 use super::{Attribute, Job, Task, Work};
 use crate::deliveries::Deliveries;
 use crate::deliveries::courier::Recipient;
@@ -17,7 +19,7 @@ use esker_index::query::{Detail, VersionEntry};
 use esker_index::records::{Failure, Failures, ObjectRecord};
 use esker_objects::Objects;
 use esker_objects::authorize::{Allowed, Sender};
-use esker_objects::find_version::{Found, Wanted};
+use esker_objects::find_version::{Found, FoundObject, Wanted};
 use esker_objects::replication::Candidate;
 use esker_s3::replication::ReplicationRule;
 use esker_s3::request::operation::{BucketConfiguration, ConfigurationOperation};
@@ -155,32 +157,64 @@ impl Copier {
         let delegate = self.job.creator.delegate(&self.objects).await.map_err(revoked)?;
         let allowed = self.admit(&delegate.sender()).await.map_err(revoked)?;
         if let Work::Delete(id) = work {
-            if self.rule(key, task.sequence, &[]).is_some_and(ReplicationRule::sends_markers) {
+            if self.rule(key, task.sequence, &[], None).is_some_and(ReplicationRule::sends_markers) {
                 self.may(&allowed, Action::GetObjectVersion, key, id).await?;
-                self.admit_version(task, *sequence).await?;
+                let _turn = self.admit_version(task, *sequence).await?;
                 self.delete(key).await?;
             }
             return Ok(());
         }
         let Some(version) = self.select(&allowed, task, sequence).await? else { return Ok(()) };
-        self.admit_version(task, *sequence).await?;
+        let _turn = self.admit_version(task, *sequence).await?;
+        self.send_version(&allowed, task, &version).await?;
+        if version.entry.record.object().is_some() {
+            self.destination.check_listed(key.as_str()).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_version(
+        &self,
+        allowed: &Allowed<'_>,
+        task: &Task,
+        version: &Selected<'_>,
+    ) -> Result<(), Fault> {
+        let Task { key, work, .. } = task;
         if matches!(work, Work::Put(_)) {
-            return self.put(&allowed, &version).await;
+            return self.put(allowed, version).await;
         }
         if matches!(work, Work::Uncover { .. }) {
             self.job.notes.note_uncovered(version.entry.sequence);
         }
         match (version.entry.record.object(), self.destination.head(key).await?) {
             (None, None) => Ok(()),
-            (Some(object), Some(there)) if is_same(object, &there) => {
-                self.update(&version, work, &there).await
+            (_, Some(there)) if self.is_same(allowed, &version.entry, &there).await? => {
+                self.update(version, work, &there).await
             }
             (_, Some(there)) if self.may_be_newer(&there, task.sequence.max(version.entry.sequence)) => {
                 Err(Fault::Leave(MAY_BE_NEWER.to_owned()))
             }
             (None, Some(_)) => self.delete(key).await,
-            (Some(_), _) => self.put(&allowed, &version).await,
+            (Some(_), _) => self.put(allowed, version).await,
         }
+    }
+
+    /// Whether a reply to HEAD shows this object. With SSE-KMS there, or after an import here, equal bytes can have another ETag.
+    async fn is_same(
+        &self,
+        allowed: &Allowed<'_>,
+        entry: &VersionEntry,
+        there: &HeaderMap,
+    ) -> Result<bool, Fault> {
+        let Some(record) = entry.record.object().filter(|record| has_same_headers(record, there)) else {
+            return Ok(false);
+        };
+        let etag = there.get(ETAG).and_then(|etag| etag.to_str().ok()).unwrap_or_default();
+        if etag == record.etag.quoted() {
+            return Ok(true);
+        }
+        let Some(object) = find_readable(allowed, entry).await? else { return Ok(false) };
+        Box::pin(self.destination.has_bytes(&object, etag)).await
     }
 
     /// Whether the version with this sequence is from a backup, after which the destination's object may have been written. Such
@@ -195,7 +229,11 @@ impl Copier {
         })
     }
 
-    async fn admit_version(&self, task: &Task, sequence: Sequence) -> Result<(), Fault> {
+    async fn admit_version<'a>(
+        &'a self,
+        task: &'a Task,
+        sequence: Sequence,
+    ) -> Result<Option<Turn<'a>>, Fault> {
         if task.skipped == Some(sequence) {
             return Err(Fault::Leave("An operator has skipped it.".to_owned()));
         }
@@ -231,10 +269,11 @@ impl Copier {
         key: &ObjectKey,
         sequence: Sequence,
         tags: &[(String, String)],
+        object: Option<&ObjectRecord>,
     ) -> Option<&ReplicationRule> {
         self.job
             .rules
-            .rule(self.job.destination(), Candidate { key: key.as_str(), sequence, tags: Some(tags) })
+            .rule(self.job.destination(), Candidate { key: key.as_str(), sequence, tags: Some(tags), object })
     }
 
     /// The version that a task has to send or compare, if there is still one.
@@ -255,7 +294,9 @@ impl Copier {
             Work::Put(_) | Work::Delete(_) | Work::Update(_) => entry.sequence == *named,
         };
         // An uncovered object is sent even if it is older than its rule, or the removed one would stay current there.
-        let Some(rule) = self.rule(key, entry.sequence.max(*named), &tags).filter(|_| is_meant) else {
+        let Some(rule) =
+            self.rule(key, entry.sequence.max(*named), &tags, entry.record.object()).filter(|_| is_meant)
+        else {
             return Ok(None);
         };
         let object = entry.record.object();
@@ -284,6 +325,10 @@ impl Copier {
     }
 
     async fn delete(&self, key: &ObjectKey) -> Result<(), Fault> {
+        // Then the key has nothing there to delete.
+        if self.destination.hidden_by(key.as_str()).await?.is_some() {
+            return Ok(());
+        }
         self.destination.write(|| self.destination.request(Method::DELETE, key)).await?;
         self.job.notes.sent.fetch_add(1, Ordering::Relaxed);
         Ok(())
@@ -294,20 +339,14 @@ impl Copier {
         allowed: &Allowed<'_>,
         Selected { entry, tags, rule }: &Selected<'_>,
     ) -> Result<(), Fault> {
-        let (bucket, version) = (&allowed.bucket()?.bound, Some(entry.record.id.clone()));
-        let wanted = Wanted { bucket, key: &entry.key, version, detail: Detail::Manifest };
-        let Found::Object(object) = allowed.find(wanted).await? else { return Ok(()) };
+        let Some(object) = find_readable(allowed, entry).await? else { return Ok(()) };
         let record = &object.record;
-        if record.envelope.as_ref().is_some_and(|envelope| envelope.ring_key().is_none()) {
-            return Err(Fault::Leave("Only its client has the key of an object with SSE-C.".to_owned()));
-        }
         let retention = self.lasting(record);
         let hold = record.lock.legal_hold.filter(|hold| *hold == LegalHold::On);
         let mut headers = stored_headers(record);
         for (name, value) in [
             ("x-amz-tagging", (!tags.is_empty()).then(|| tags.to_string())),
             ("x-amz-storage-class", rule.storage_class.clone()),
-            (ENCRYPTION, record.envelope.as_ref().map(|_| "AES256".to_owned())),
             ("x-amz-object-lock-mode", retention.map(|it| write::mode_name(it.mode).to_owned())),
             ("x-amz-object-lock-retain-until-date", retention.map(|it| format_iso8601(it.until))),
             ("x-amz-object-lock-legal-hold", hold.map(|it| write::legal_hold_name(it).to_owned())),
@@ -318,7 +357,7 @@ impl Copier {
                 .map_err(|error| Fault::Leave(error.to_string()))?;
             headers.extend(value.map(|value| (HeaderName::from_static(name), value)));
         }
-        self.destination.upload(&object, headers).await?;
+        Box::pin(self.destination.upload(&object, headers)).await?;
         self.job.notes.sent.fetch_add(1, Ordering::Relaxed);
         self.check_omitted(record.lock.retention.filter(|_| retention.is_none())).await
     }
@@ -371,6 +410,20 @@ impl Copier {
     }
 }
 
+/// An object with its manifest, unless it has been removed.
+async fn find_readable(
+    allowed: &Allowed<'_>,
+    entry: &VersionEntry,
+) -> Result<Option<Box<FoundObject>>, Fault> {
+    let (bucket, version) = (&allowed.bucket()?.bound, Some(entry.record.id.clone()));
+    let wanted = Wanted { bucket, key: &entry.key, version, detail: Detail::Manifest };
+    let Found::Object(object) = allowed.find(wanted).await? else { return Ok(None) };
+    if object.record.envelope.as_ref().is_some_and(|envelope| envelope.ring_key().is_none()) {
+        return Err(Fault::Leave("Only its client has the key of an object with SSE-C.".to_owned()));
+    }
+    Ok(Some(object))
+}
+
 fn outlasts(retention: Retention, time: Timestamp) -> bool {
     retention.until > time.plus_millis(RETENTION_MARGIN_MILLIS)
 }
@@ -390,12 +443,11 @@ fn stored_headers(record: &ObjectRecord) -> HeaderMap {
     ObjectHeaders::from_pairs(record.headers.iter().cloned()).reply_headers().into_iter().collect()
 }
 
-/// Whether a reply to HEAD shows this object. A wrong no only costs a duplicate.
-fn is_same(record: &ObjectRecord, there: &HeaderMap) -> bool {
+/// Whether a reply to HEAD fits this object, apart from its ETag.
+fn has_same_headers(record: &ObjectRecord, there: &HeaderMap) -> bool {
     let (own, text) = (stored_headers(record), |name| there.get(name).and_then(|value| value.to_str().ok()));
     let metadata = there.keys().filter(|name| name.as_str().starts_with("x-amz-meta-"));
-    text(ETAG) == Some(&record.etag.quoted())
-        && text(CONTENT_LENGTH) == Some(&record.size.to_string())
+    text(CONTENT_LENGTH) == Some(&record.size.to_string())
         && (record.envelope.is_none() || there.contains_key(ENCRYPTION))
         && own.keys().chain(metadata).all(|name| own.get(name) == there.get(name))
 }

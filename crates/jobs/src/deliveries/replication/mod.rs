@@ -3,6 +3,8 @@
 //! This file decides what there is to do, from changes and from scans of the bucket. `copy` does it for one key.
 
 mod copy;
+mod encryption;
+mod paths;
 mod store;
 mod upload;
 
@@ -118,7 +120,8 @@ impl Job {
         work: Work,
         skipped: Option<Sequence>,
     ) -> Option<Task> {
-        self.rules.rule(self.destination(), Candidate { key: key.as_str(), sequence, tags: None })?;
+        self.rules
+            .rule(self.destination(), Candidate { key: key.as_str(), sequence, tags: None, object: None })?;
         Some(Task { key: key.clone(), sequence, work, skipped })
     }
 }

@@ -1,6 +1,7 @@
 //! Opens and checks a target that is another S3 store (changes 28).
 
 use crate::deliveries::Deliveries;
+use esker_client::source::Product;
 use esker_client::{Client, Endpoint, Error, Keys, Method, Policy, Request};
 use esker_env::Backoff;
 use esker_index::records::{ExternalTarget, TargetKind};
@@ -9,7 +10,6 @@ use esker_s3::replication::REPLICA_HEADER;
 use esker_s3::xml::Element;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Target;
-use http::header::SERVER;
 use std::time::Duration;
 
 /// One attempt: `upload` retries, since only it can read a body again. The total leaves time for 5 GiB on a slow link.
@@ -78,14 +78,20 @@ impl Deliveries {
     }
 }
 
-/// Lists a bucket, which comparing needs the right to do. The client also learns its region. Returns whether the store is known to
-/// keep keys such as `/a`, which MinIO takes for `a`.
-pub(crate) async fn check(client: &Client, bucket: &str) -> Result<bool, Error> {
+/// Lists a bucket, which comparing needs the right to do. The client also learns its region. Returns which store it is.
+pub(crate) async fn check(client: &Client, bucket: &str) -> Result<Product, Error> {
     let request = Request::bucket(Method::GET, bucket).query("list-type", 2).query("max-keys", 1);
     let request = request.query("encoding-type", "url").header(REPLICA_HEADER, "true").timeout(CHECK_TIMEOUT);
     let reply = client.send(request).await?;
     Element::parse_reply(reply.body(), "ListBucketResult").map_err(|_| Error::unreadable(reply.body()))?;
-    Ok(reply.headers().get(SERVER).is_some_and(|server| server == "Esker" || server == "AmazonS3"))
+    if let Some(product) = Product::of(reply.headers(), &Element::default()) {
+        return Ok(product);
+    }
+    let request = Request::new(Method::GET, "/").query("max-buckets", 1).timeout(CHECK_TIMEOUT);
+    match client.xml(request, "ListAllMyBucketsResult").await {
+        Err(error) if error.is_transient() => Err(error),
+        list => Ok(Product::of(reply.headers(), &list.unwrap_or_default()).unwrap_or(Product::Other)),
+    }
 }
 
 /// Checks that a store knows the keys.

@@ -1,8 +1,11 @@
 //! The requests of a replication to its destination: uploads, their retries, and which errors concern only one object.
 
+use super::encryption::{ENCRYPTION, asks_for_kms};
+use super::paths::{Turn, Turns, refusal};
 use super::store::check;
 use crate::deliveries::Deliveries;
 use bytes::{Bytes, BytesMut};
+use esker_client::source::Product;
 use esker_client::{Body, BodyError, Client, Error, Fields as _, Method, Request, StatusCode};
 use esker_env::Backoff;
 use esker_objects::Objects;
@@ -19,8 +22,8 @@ use http::header::ETAG;
 use http::{HeaderMap, Response};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use tokio::sync::{OnceCell, Semaphore};
-use tokio::time::sleep;
+use tokio::sync::{Mutex, OnceCell, Semaphore};
+use tokio::time::{Instant, sleep};
 
 /// A longer body is read twice, first for its digest, and is never in memory.
 const BUFFERED_BYTES_MAX: u32 = 1 << 20;
@@ -32,7 +35,8 @@ const STREAMS: usize = 8;
 /// The pauses before a request is sent again. They hide a stale connection or a brief overload.
 const RETRIES: Backoff = Backoff::millis(&[100, 1_000]);
 const REPLY_BYTES_MAX: usize = 1 << 20;
-pub(super) const ENCRYPTION: &str = "x-amz-server-side-encryption";
+/// With this metadata, MinIO unpacks an archive over other keys instead of storing it.
+const EXTRACT: &str = "x-amz-meta-snowball-auto-extract";
 
 /// Errors that any writer of the source could cause with one key or header, and that must not stop the objects behind it.
 const OBJECT_ERRORS: [&str; 14] = [
@@ -73,11 +77,14 @@ pub(crate) struct Room {
 /// One bucket of a store.
 pub(super) struct Destination {
     objects: Arc<Objects>,
-    client: Client,
-    bucket: String,
+    pub(super) client: Client,
+    pub(super) bucket: String,
     has_doubt: Arc<AtomicBool>,
-    /// The result of the first request: whether the store keeps every key as it is.
-    keeps_keys: OnceCell<bool>,
+    /// The result of the first request.
+    product: OnceCell<Product>,
+    pub(super) turns: Turns,
+    /// What encrypted objects ask for, and until when.
+    pub(super) encryption: Mutex<Option<(Instant, HeaderMap)>>,
     room: Arc<Room>,
     streams: Semaphore,
 }
@@ -129,27 +136,27 @@ impl Destination {
             client,
             bucket,
             has_doubt,
-            keeps_keys: OnceCell::new(),
+            product: OnceCell::new(),
+            turns: Turns::default(),
+            encryption: Mutex::default(),
             room,
             streams: Semaphore::new(STREAMS),
         }
     }
 
-    /// Precedes the requests about a key.
-    pub(super) async fn admit(&self, key: &ObjectKey) -> Result<(), Fault> {
-        let checked = self.keeps_keys.get_or_try_init(|| check(&self.client, &self.bucket)).await;
-        let keeps_keys = checked
+    /// Precedes the requests about a key. The result must be kept until they are answered.
+    pub(super) async fn admit<'a>(&'a self, key: &'a ObjectKey) -> Result<Option<Turn<'a>>, Fault> {
+        let checked = self.product.get_or_try_init(|| check(&self.client, &self.bucket)).await;
+        let product = checked
             .map_err(|error| Fault::Halt(format!("The bucket {} can't be listed: {error}", self.bucket)))?;
-        let path = key.as_str().strip_suffix('/').unwrap_or(key.as_str());
-        // SeaweedFS takes a backslash for a slash.
-        if !keeps_keys
-            && (path.contains('\\') || path.split('/').any(|segment| matches!(segment, "" | "." | "..")))
-        {
-            return Err(Fault::Leave(
-                "The store may normalize this key as a path, and overwrite another object.".to_owned(),
-            ));
+        if let Some(reason) = refusal(*product, key.as_str()) {
+            return Err(Fault::Leave(reason));
         }
-        Ok(())
+        Ok(if self.is_minio() { Some(self.turns.take(key.as_str()).await) } else { None })
+    }
+
+    pub(super) fn is_minio(&self) -> bool {
+        self.product.get() == Some(&Product::Minio)
     }
 
     pub(super) fn request(&self, method: Method, key: &ObjectKey) -> Request {
@@ -173,16 +180,42 @@ impl Destination {
         Ok(self.client.send(request().await?).await)
     }
 
+    /// The same for a request that reads nothing here.
+    pub(super) async fn ask(
+        &self,
+        request: impl Fn() -> Request,
+    ) -> Result<Result<Response<Bytes>, Error>, Fault> {
+        self.send(|| std::future::ready(Ok(request()))).await
+    }
+
     /// Sends a request that changes which version of a key is current.
     pub(super) async fn write(&self, request: impl Fn() -> Request) -> Result<Response<Bytes>, Fault> {
-        Ok(self
-            .send(|| std::future::ready(Ok(request().noting_doubt(Arc::clone(&self.has_doubt)))))
-            .await??)
+        Ok(self.ask(|| request().noting_doubt(Arc::clone(&self.has_doubt))).await??)
+    }
+
+    /// Whether the key's object with this ETag has the bytes of one that was found with its manifest. A wrong no only costs a
+    /// duplicate.
+    pub(super) async fn has_bytes(&self, object: &FoundObject, etag: &str) -> Result<bool, Fault> {
+        let key = self.objects.object_key(object, None)?;
+        let _room = (self.streams.acquire().await, self.room.streams.acquire().await);
+        let get = self.request(Method::GET, &object.key).header("if-match", etag);
+        let Ok(mut body) = self.client.open(get).await.map(Response::into_body) else { return Ok(false) };
+        let [mut ours, mut theirs] = [ChecksumAlgorithm::Sha256; 2].map(ChecksumState::new);
+        let mut length = 0;
+        while length <= object.record.size
+            && let Ok(Some(piece)) = body.chunk().await
+        {
+            length += piece.len() as u64;
+            theirs.update(&piece);
+        }
+        let (local, whole) = (Local { object, key: key.as_ref() }, ByteRange::whole(object.record.size));
+        self.read_all(local, whole, |piece| ours.update(piece)).await?;
+        Ok(ours.finish() == theirs.finish())
     }
 
     /// The headers of a key's current object, if it has one.
     pub(super) async fn head(&self, key: &ObjectKey) -> Result<Option<HeaderMap>, Fault> {
-        match self.send(|| std::future::ready(Ok(self.request(Method::HEAD, key)))).await? {
+        match self.ask(|| self.request(Method::HEAD, key)).await? {
             Ok(reply) => Ok(Some(reply.into_parts().0.headers)),
             // The reply to a HEAD does not say what is wrong with a key; that to the PUT will.
             Err(error) if matches!(error.status(), Some(StatusCode::NOT_FOUND | StatusCode::BAD_REQUEST)) => {
@@ -205,7 +238,7 @@ impl Destination {
                 document.clone(),
             )
         };
-        match self.send(|| std::future::ready(Ok(request()))).await? {
+        match self.ask(request).await? {
             Ok(_) => Ok(()),
             Err(error) if error.is_transient() => Err(Fault::Retry(error.to_string())),
             // Such as a retention that was shortened, which only the destination's own users may do there.
@@ -214,7 +247,24 @@ impl Destination {
     }
 
     /// Uploads an object that was found with its manifest. It keeps its parts, and so its ETag.
-    pub(super) async fn upload(&self, object: &FoundObject, headers: HeaderMap) -> Result<(), Fault> {
+    pub(super) async fn upload(&self, object: &FoundObject, mut headers: HeaderMap) -> Result<(), Fault> {
+        if matches!(self.product.get(), Some(Product::Minio | Product::Other))
+            && headers
+                .get(EXTRACT)
+                .is_some_and(|value| String::from_utf8_lossy(value.as_bytes()).contains("true"))
+        {
+            return Err(Fault::Leave(format!(
+                "MinIO would unpack it over other keys. Remove its {EXTRACT}."
+            )));
+        }
+        if let Some(other) = self.hidden_by(object.key.as_str()).await? {
+            return Err(Fault::Leave(format!(
+                "Rename this key: with it, MinIO would no longer list the keys below it, such as {other:?}."
+            )));
+        }
+        if object.record.envelope.is_some() {
+            headers.extend(self.encryption(&object.key).await?);
+        }
         let key = self.objects.object_key(object, None)?;
         let (local, size) = (Local { object, key: key.as_ref() }, object.record.size);
         let parts = object.manifest.iter().flat_map(|manifest| &manifest.parts).map(|part| part.size);
@@ -225,17 +275,23 @@ impl Destination {
                 .map(|at| PUT_BYTES_MAX.min(size - at * PUT_BYTES_MAX))
                 .collect();
         }
-        let is_confirmed = if sizes.is_empty() {
+        let sent = if sizes.is_empty() {
             let request = || self.request(Method::PUT, &object.key).headers(headers.clone());
             let reply =
-                self.put(local, (0, size), || request().noting_doubt(Arc::clone(&self.has_doubt))).await?;
-            reply.1
+                self.put(local, (0, size), || request().noting_doubt(Arc::clone(&self.has_doubt))).await;
+            reply.map(|reply| reply.1)
         } else {
-            self.upload_in_parts(local, &sizes, &headers).await?
+            self.upload_in_parts(local, &sizes, &headers).await
         };
+        let is_confirmed = sent.map_err(|fault| match fault {
+            Fault::Retry(error) if asks_for_kms(&headers) => Fault::Retry(format!(
+                "{error}. It asked for the bucket's default KMS key, which the target must be allowed to use."
+            )),
+            other => other,
+        })?;
         if headers.contains_key(ENCRYPTION) && !is_confirmed {
             return Err(Fault::Leave(
-                "The destination ignored SSE-S3, and may have stored the object unencrypted.".to_owned(),
+                "The destination ignored the request for encryption, and may have stored the object unencrypted.".to_owned(),
             ));
         }
         Ok(())
@@ -250,11 +306,7 @@ impl Destination {
     ) -> Result<bool, Fault> {
         let key = &local.object.key;
         let create = || self.request(Method::POST, key).flag("uploads").headers(headers.clone());
-        let created = self.send(|| std::future::ready(Ok(create()))).await??;
-        let document = Element::parse_reply(created.body(), "InitiateMultipartUploadResult").ok();
-        let id = document
-            .and_then(|it| it.optional("UploadId"))
-            .ok_or_else(|| Error::unreadable(created.body()))?;
+        let id = upload_id(self.ask(create).await??.body())?;
         let request = |method| self.request(method, key).query("uploadId", &id);
         let spans =
             sizes.iter().scan(0, |offset, size| Some((std::mem::replace(offset, *offset + size), *size)));
@@ -302,7 +354,7 @@ impl Destination {
             let mut bytes = BytesMut::with_capacity(length as usize);
             self.read_all(local, range, |piece| bytes.extend_from_slice(piece)).await?;
             let bytes = bytes.freeze();
-            self.send(|| std::future::ready(Ok(with_digest(request(), bytes.clone())))).await??
+            self.ask(|| with_digest(request(), bytes.clone())).await??
         } else {
             let _room = (self.streams.acquire().await, self.room.streams.acquire().await);
             let mut digest = ChecksumState::new(ChecksumAlgorithm::Md5);
@@ -349,8 +401,13 @@ impl Destination {
     }
 }
 
+pub(super) fn upload_id(reply: &Bytes) -> Result<String, Error> {
+    let document = Element::parse_reply(reply, "InitiateMultipartUploadResult").ok();
+    document.and_then(|it| it.optional("UploadId")).ok_or_else(|| Error::unreadable(reply))
+}
+
 /// Content-MD5 is older than S3's other checksums, so more stores know it, and Object Lock requires a digest.
-fn with_digest(request: Request, bytes: Bytes) -> Request {
+pub(super) fn with_digest(request: Request, bytes: Bytes) -> Request {
     request.header("content-md5", &to_text(&ChecksumState::of(ChecksumAlgorithm::Md5, &bytes))).body(bytes)
 }
 

@@ -3,7 +3,9 @@
 use super::lifecycle::conditions;
 use crate::error::{ErrorCode, S3Error};
 use crate::lifecycle::{Condition, Filter};
-use crate::replication::{BUCKET_ARN, ReplicationConfiguration, ReplicationRule};
+use crate::replication::{
+    BUCKET_ARN, Criteria, DisabledTiming, ReplicationConfiguration, ReplicationRule, TIMINGS,
+};
 use crate::xml::tree::Element;
 use esker_types::BucketName;
 use std::collections::BTreeSet;
@@ -49,7 +51,6 @@ pub fn replication_configuration(body: &[u8]) -> Result<ReplicationConfiguration
 }
 
 fn rule(rule: &Element) -> Result<ReplicationRule, S3Error> {
-    refuse_unimplemented(rule, &["SourceSelectionCriteria"])?;
     rule.only(&[
         "ID",
         "Priority",
@@ -59,6 +60,7 @@ fn rule(rule: &Element) -> Result<ReplicationRule, S3Error> {
         "Destination",
         "DeleteMarkerReplication",
         "ExistingObjectReplication",
+        "SourceSelectionCriteria",
     ])?;
     let id = rule.child_text("ID")?.unwrap_or_default().to_owned();
     if id.chars().count() > ID_CHARS_MAX {
@@ -70,7 +72,12 @@ fn rule(rule: &Element) -> Result<ReplicationRule, S3Error> {
     }
     let filter = match (rule.child_text("Prefix")?, rule.child("Filter")?) {
         (Some(prefix), None) => Filter::Prefix(prefix.to_owned()),
-        (None, Some(filter)) => Filter::Conditions(conditions(filter)?),
+        (None, Some(filter)) => {
+            for parent in [filter].into_iter().chain(filter.child("And")?) {
+                refuse_unimplemented(parent, &["Not"])?;
+            }
+            Filter::Conditions(conditions(filter)?)
+        }
         _ => {
             return Err(
                 rule.invalid("needs either a <Filter> or a <Prefix>; an empty one matches all objects")
@@ -80,7 +87,8 @@ fn rule(rule: &Element) -> Result<ReplicationRule, S3Error> {
     if filter.has(|condition| matches!(condition, Condition::LargerThan(_) | Condition::SmallerThan(_))) {
         return Err(rule.invalid("can't filter by size"));
     }
-    let (destination, storage_class) = destination(rule.required("Destination")?)?;
+    let to = rule.required("Destination")?;
+    let (destination, storage_class) = destination(to)?;
     let priority = |it: &Element| it.value("a number from 0 on", |text| text.parse().ok());
     let rule = ReplicationRule {
         id,
@@ -91,6 +99,9 @@ fn rule(rule: &Element) -> Result<ReplicationRule, S3Error> {
         priority: rule.child("Priority")?.map(priority).transpose()?,
         markers: switch(rule, "DeleteMarkerReplication")?,
         existing: switch(rule, "ExistingObjectReplication")?,
+        criteria: rule.child("SourceSelectionCriteria")?.map(criteria).transpose()?,
+        timings: [timing(to, TIMINGS[0])?, timing(to, TIMINGS[1])?],
+        declines_source_key: declines_source_key(to)?,
     };
     if rule.markers.is_none() && matches!(rule.filter, Filter::Conditions(_)) {
         return Err(invalid("A rule with a Filter needs DeleteMarkerReplication, Enabled or Disabled"));
@@ -108,11 +119,53 @@ fn switch(parent: &Element, name: &str) -> Result<Option<bool>, S3Error> {
     child.required("Status")?.choice(&STATUS).map(Some)
 }
 
+fn criteria(criteria: &Element) -> Result<Criteria, S3Error> {
+    criteria.only(&["SseKmsEncryptedObjects", "ReplicaModifications"])?;
+    Ok(Criteria {
+        kms_objects: switch(criteria, "SseKmsEncryptedObjects")?,
+        replica_modifications: disabled_switch(criteria, "ReplicaModifications")?,
+    })
+}
+
+fn timing(destination: &Element, (name, time): (&str, &str)) -> Result<Option<DisabledTiming>, S3Error> {
+    let Some(timing) = destination.child(name)? else { return Ok(None) };
+    timing.only(&["Status", time])?;
+    if timing.required("Status")?.choice(&STATUS)? {
+        return Err(only_disabled(name));
+    }
+    let Some(time) = timing.child(time)? else { return Ok(Some(DisabledTiming { minutes: None })) };
+    time.only(&["Minutes"])?;
+    let minutes = |it: &Element| it.value("a number of minutes", |text| text.parse().ok());
+    Ok(Some(DisabledTiming { minutes: time.child("Minutes")?.map(minutes).transpose()? }))
+}
+
+fn declines_source_key(destination: &Element) -> Result<bool, S3Error> {
+    let Some(encryption) = destination.child("EncryptionConfiguration")? else { return Ok(false) };
+    encryption.only(&["ReplicaKmsKeyID", "UseSourceMultiRegionKey"])?;
+    if encryption.child_text("ReplicaKmsKeyID")?.is_some_and(|key| !key.trim().is_empty()) {
+        let message = "Replication with <ReplicaKmsKeyID> in <EncryptionConfiguration> is not implemented. Leave it out, \
+                       and make the key the default encryption of the destination bucket.";
+        return Err(S3Error::message(ErrorCode::NotImplemented, message));
+    }
+    Ok(disabled_switch(encryption, "UseSourceMultiRegionKey")?.is_some())
+}
+
+fn disabled_switch(parent: &Element, name: &str) -> Result<Option<bool>, S3Error> {
+    match switch(parent, name)? {
+        Some(true) => Err(only_disabled(name)),
+        status => Ok(status),
+    }
+}
+
+fn only_disabled(name: &str) -> S3Error {
+    let message =
+        format!("Replication with <{name}> is not implemented. Make its Status Disabled, or leave it out.");
+    S3Error::message(ErrorCode::NotImplemented, message)
+}
+
 fn destination(destination: &Element) -> Result<(BucketName, Option<String>), S3Error> {
-    let others =
-        ["Account", "AccessControlTranslation", "EncryptionConfiguration", "ReplicationTime", "Metrics"];
-    refuse_unimplemented(destination, &others)?;
-    destination.only(&["Bucket", "StorageClass"])?;
+    refuse_unimplemented(destination, &["Account", "AccessControlTranslation"])?;
+    destination.only(&["Bucket", "StorageClass", "EncryptionConfiguration", "ReplicationTime", "Metrics"])?;
     let arn = destination.required_text("Bucket")?.trim();
     let Some(bucket) = arn.strip_prefix(BUCKET_ARN).and_then(|name| BucketName::parse(name).ok()) else {
         return Err(S3Error::invalid_argument(
@@ -195,6 +248,30 @@ mod tests {
 
     // changes 28
     #[test]
+    fn a_feature_that_is_absent_can_be_disabled_but_not_enabled() {
+        let off = "<Status>Disabled</Status>";
+        for (parent, name, more) in [
+            ("", "ReplicationTime", "<Time><Minutes>15</Minutes></Time>"),
+            ("", "Metrics", "<EventThreshold><Minutes>15</Minutes></EventThreshold>"),
+            ("", "Metrics", ""),
+            ("EncryptionConfiguration", "UseSourceMultiRegionKey", ""),
+            ("SourceSelectionCriteria", "ReplicaModifications", ""),
+        ] {
+            let element = format!("<{parent}><{name}>{off}{more}</{name}></{parent}>");
+            let element = element.replace("<>", "").replace("</>", "");
+            let after = if parent == "SourceSelectionCriteria" { "</Destination>" } else { "</Bucket>" };
+            let rule = format!("<Prefix/>{TO}").replace(after, &format!("{after}{element}"));
+            let error = read(&[rule.replace("Disabled", "Enabled")]).unwrap_err();
+            assert!(error.code == NotImplemented && error.message.contains(name), "{error:?}");
+            let configuration = read(&[rule]).unwrap();
+            assert!(configuration.to_xml().contains(&element), "{element}");
+            assert_eq!(replication_configuration(configuration.to_xml().as_bytes()).unwrap(), configuration);
+            assert_eq!(configuration.level(), esker_types::FormatLevel::Six);
+        }
+    }
+
+    // changes 28
+    #[test]
     fn what_is_not_understood_is_refused() {
         let all = format!("<Prefix/>{TO}");
         for (rules, code) in [
@@ -212,7 +289,7 @@ mod tests {
             (vec![format!("{all}<Priority>1</Priority>"); 2], InvalidRequest),
             (vec![format!("{all}<ID>a</ID>"); 2], InvalidArgument),
             (vec![all.replace("arn:aws:s3:::", "")], InvalidArgument),
-            (vec![format!("{all}<SourceSelectionCriteria/>")], NotImplemented),
+            (vec![format!("<Filter><And><Not/></And></Filter>{TO}{MARKERS}")], NotImplemented),
             (vec![all.replace("</Bucket>", "</Bucket><Account>1</Account>")], NotImplemented),
         ] {
             assert_eq!(read(&rules).unwrap_err().code, code, "{rules:?}");

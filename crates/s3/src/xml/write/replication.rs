@@ -1,7 +1,7 @@
 //! `ReplicationConfiguration`.
 
 use super::lifecycle::write_filter;
-use crate::replication::{BUCKET_ARN, ReplicationConfiguration, ReplicationRule};
+use crate::replication::{BUCKET_ARN, ReplicationConfiguration, ReplicationRule, TIMINGS};
 use crate::xml::NAMESPACE;
 use crate::xml::writer::Writer;
 
@@ -16,8 +16,6 @@ impl ReplicationConfiguration {
 }
 
 fn write_rule(w: &mut Writer, rule: &ReplicationRule) {
-    let status =
-        |w: &mut Writer, is_enabled| w.plain("Status", if is_enabled { "Enabled" } else { "Disabled" });
     w.text("ID", &rule.id);
     if let Some(priority) = rule.priority {
         w.plain("Priority", priority);
@@ -29,12 +27,35 @@ fn write_rule(w: &mut Writer, rule: &ReplicationRule) {
         if let Some(class) = &rule.storage_class {
             w.text("StorageClass", class);
         }
-    });
-    for (name, switch) in
-        [("DeleteMarkerReplication", rule.markers), ("ExistingObjectReplication", rule.existing)]
-    {
-        if let Some(is_enabled) = switch {
-            w.element(name, |w| status(w, is_enabled));
+        if rule.declines_source_key {
+            w.element("EncryptionConfiguration", |w| switch(w, "UseSourceMultiRegionKey", Some(false)));
         }
+        for ((name, time), timing) in TIMINGS.into_iter().zip(rule.timings) {
+            let Some(timing) = timing else { continue };
+            w.element(name, |w| {
+                status(w, false);
+                if let Some(minutes) = timing.minutes {
+                    w.element(time, |w| w.plain("Minutes", minutes));
+                }
+            });
+        }
+    });
+    if let Some(criteria) = rule.criteria {
+        w.element("SourceSelectionCriteria", |w| {
+            switch(w, "SseKmsEncryptedObjects", criteria.kms_objects);
+            switch(w, "ReplicaModifications", criteria.replica_modifications);
+        });
+    }
+    switch(w, "DeleteMarkerReplication", rule.markers);
+    switch(w, "ExistingObjectReplication", rule.existing);
+}
+
+fn status(w: &mut Writer, is_enabled: bool) {
+    w.plain("Status", if is_enabled { "Enabled" } else { "Disabled" });
+}
+
+fn switch(w: &mut Writer, name: &'static str, switch: Option<bool>) {
+    if let Some(is_enabled) = switch {
+        w.element(name, |w| status(w, is_enabled));
     }
 }

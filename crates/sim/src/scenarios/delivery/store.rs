@@ -8,9 +8,9 @@ use esker_s3::checksum::{ChecksumState, to_text};
 use esker_s3::md5::Md5;
 use esker_types::{ChecksumAlgorithm, ETag};
 use futures::future::BoxFuture;
-use http::header::{CONTENT_LENGTH, ETAG};
+use http::header::{CONTENT_LENGTH, ETAG, SERVER};
 use http::request::Parts;
-use http::{HeaderMap, Method, Request, Response};
+use http::{HeaderMap, HeaderValue, Method, Request, Response};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -55,6 +55,7 @@ fn object(mut headers: HeaderMap, etag: &ETag, length: usize) -> HeaderMap {
 fn reply(status: u16, headers: HeaderMap, body: String) -> Response<Body> {
     let mut reply = Response::new(Body::from(Bytes::from(body)));
     (*reply.status_mut(), *reply.headers_mut()) = (status.try_into().expect("a status"), headers);
+    reply.headers_mut().insert(SERVER, HeaderValue::from_static("MinIO"));
     reply
 }
 
@@ -95,6 +96,10 @@ impl Webhook {
         let stored = object(headers.clone(), &ETag::of_body(Md5::of(body)), body.len());
         let ok = |headers, body: &str| Some(reply(200, headers, body.to_owned()));
         let written = match (method.as_str(), number("uploadId=").map(usize::from)) {
+            // No key of the clients lies below another, so the check for hidden keys has nothing to find.
+            ("GET", _) if query.starts_with("versions") => {
+                return ok(HeaderMap::new(), "<ListVersionsResult/>");
+            }
             ("GET", _) => return ok(HeaderMap::new(), "<ListBucketResult/>"),
             ("HEAD", _) => {
                 let found = store.at(now).get(uri.path()).cloned();
