@@ -7,6 +7,31 @@ use esker_types::{NodeId, NodeInfo, NodeRole, NodeState};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A disk that may hold a replica of the index.
+#[derive(Clone, Copy, Debug)]
+pub struct IndexCandidate<'a> {
+    /// Its node.
+    pub node: NodeId,
+    /// What that has registered.
+    pub info: &'a NodeInfo,
+    /// Whether it has no room for blobs.
+    pub is_full: bool,
+    /// Whether it is known to have no rows yet.
+    pub lacks_rows: bool,
+    /// Whether a Raft group is known to rely on it.
+    pub is_needed: bool,
+}
+
+impl IndexCandidate<'_> {
+    /// The disks of a server hold the index in this order, the lowest first.
+    pub fn rank(self) -> impl Ord + use<> {
+        let holds = self.info.roles.has(NodeRole::Metadata);
+        // A replica that got no rows before its disk was full makes way for another.
+        let has_no_room = self.is_full && (!holds || self.lacks_rows);
+        (has_no_room, !holds, !self.is_needed, Reverse(self.info.weight), self.node)
+    }
+}
+
 /// Updates what each node keeps free. A replica may become as large as the largest one, which includes those of failed disks.
 pub(crate) fn set_room_aside(view: &ClusterView, nodes: &mut BTreeMap<NodeId, NodeLiveness>) {
     let index_bytes =
@@ -20,7 +45,7 @@ pub(crate) fn set_room_aside(view: &ClusterView, nodes: &mut BTreeMap<NodeId, No
     // Rebuilding groups that take no uploads matters more than a further failure.
     let is_up = |node| view.present(node).is_some() && !nodes.get(&node).is_some_and(NodeLiveness::is_down);
     let is_emergency = largest > 0 && view.unwritable(is_up) > 0;
-    let mut servers = BTreeMap::<&str, Vec<(&NodeInfo, &mut NodeLiveness)>>::new();
+    let mut servers = BTreeMap::<&str, Vec<(IndexCandidate<'_>, &mut NodeLiveness)>>::new();
     for (node, signs) in nodes {
         (signs.aside_bytes, signs.aside_later_bytes) = (0, 0);
         if let Some(record) = view.node(*node)
@@ -31,19 +56,20 @@ pub(crate) fn set_room_aside(view: &ClusterView, nodes: &mut BTreeMap<NodeId, No
             && !signs.is_down()
             && !superseded.contains(node)
         {
-            servers.entry(server).or_default().push((&record.info, signs));
+            let (info, is_full) = (&record.info, signs.is_full());
+            let disk = IndexCandidate { node: *node, info, is_full, lacks_rows: false, is_needed: false };
+            servers.entry(server).or_default().push((disk, signs));
         }
     }
     // As many as voters may fail. Every server has them, since it may also take the place of another server.
     let heirs = usize::from(view.settings().voters.get() / 2).max(1);
     for mut disks in servers.into_values() {
-        // The order in which disks decide to take a replica (`node/src/replica/share.rs`).
-        disks.sort_by_key(|(info, signs)| (!holds(info), signs.is_full(), Reverse(info.weight)));
-        let holders = disks.partition_point(|(info, _)| holds(info));
-        for (place, (info, signs)) in disks.into_iter().enumerate().take(holders + 2 * heirs) {
+        disks.sort_by_key(|(disk, _)| disk.rank());
+        let holders = disks.partition_point(|(disk, _)| holds(disk.info));
+        for (place, (disk, signs)) in disks.into_iter().enumerate().take(holders + 2 * heirs) {
             // A holder may still be receiving rows. One that tells no size has an earlier release.
             let lacking =
-                if holds(info) && index_bytes(signs) == 0 { 0 } else { largest - index_bytes(signs) };
+                if holds(disk.info) && index_bytes(signs) == 0 { 0 } else { largest - index_bytes(signs) };
             signs.aside_later_bytes = lacking;
             signs.aside_bytes = if place < holders + heirs { lacking } else { 0 };
         }

@@ -37,6 +37,7 @@ mod write;
 
 pub use damage::{Damage, DamageSink};
 pub use health::{Health, HealthOptions};
+pub use heirs::IndexCandidate;
 pub use interrupted::Interrupted;
 pub use loss_check::{LossCheck, Undecided};
 pub use nodes::{Dial, OwnStorage, StorageNodes};

@@ -3,12 +3,11 @@
 //! Every disk decides for itself, from the topology. Disks that disagree for a moment cause a needless copy at worst: a voter
 //! always keeps its replica, and only the group's leader takes a vote away.
 
-use esker_cluster::ClusterView;
 use esker_cluster::background::NodeLiveness;
+use esker_cluster::{ClusterView, IndexCandidate};
 use esker_index::records::NodeRecord;
 use esker_rpc::index_disks::{server_of, superseded};
 use esker_types::{NodeId, NodeRole, NodeState};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// What one node knows.
@@ -55,10 +54,9 @@ impl Situation<'_> {
             *node == own || !(self.liveness)(*node).is_silent() || holds(disk) && !holds(record)
         });
         disks.sort_by_key(|(node, disk)| {
-            // A replica that got no rows before its disk was full makes way for another.
-            let is_full =
-                (self.liveness)(*node).is_full() && (!holds(disk) || *node == own && self.voters.is_empty());
-            (is_full, !holds(disk), !self.is_needed(*node), Reverse(disk.info.weight), *node)
+            let (is_full, is_needed) = ((self.liveness)(*node).is_full(), self.is_needed(*node));
+            let lacks_rows = *node == own && self.voters.is_empty();
+            IndexCandidate { node: *node, info: &disk.info, is_full, lacks_rows, is_needed }.rank()
         });
         disks.iter().take(share).any(|(node, _)| *node == own)
     }
