@@ -6,8 +6,9 @@ use crate::open_stores::World;
 use esker_env::Load;
 
 use crate::settings::Settings;
-use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
+use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings, Liveness};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
+use esker_durability::room::Mark;
 use esker_gateway::Gateway;
 use esker_jobs::{
     FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, NetworkSinks, UserJobComponents,
@@ -18,9 +19,13 @@ use esker_types::{BlobId, GroupId, NodeId, NodeRole};
 use std::collections::BTreeSet;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+
+/// Well below the interval of compaction.
+const ROOM_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What the background work needs.
 pub(crate) struct BackgroundParts<'a> {
@@ -82,6 +87,11 @@ impl BackgroundWork {
         let background = Background::start(components, chosen, &stop);
         if let Some(storage) = storage {
             storage.report_tenants(background.liveness().tenants.subscribe());
+            maintenance.spawn(stop.clone().run_until_cancelled_owned(watch_room(
+                node,
+                background.liveness(),
+                storage,
+            )));
         }
         let components = JobComponents {
             proposer: world.hooks.job_proposer(proposer),
@@ -104,6 +114,15 @@ impl BackgroundWork {
         self.maintenance.wait().await;
         self.jobs.stopped().await;
         self.background.stopped().await;
+    }
+}
+
+/// Tells compaction when the planners find this node short of room, until it is dropped.
+async fn watch_room(node: NodeId, liveness: Arc<Liveness>, storage: Arc<NodeStore>) {
+    loop {
+        let room = liveness.of(node).and_then(|own| own.room());
+        storage.set_short_of_room(room.is_some_and(|room| !room.can_take(0, Mark::Spare)));
+        tokio::time::sleep(ROOM_INTERVAL).await;
     }
 }
 

@@ -5,6 +5,7 @@ use crate::background::{self, BackgroundWork};
 use crate::backup_service::BackupService;
 use crate::control::{Member, Report, Rivals, Sources, SpaceWatch, level, name_of};
 use crate::damaged_index;
+use crate::disks::backing::space_pools;
 use crate::first_code;
 use crate::forming::Settled;
 use crate::identity_key::{InForce, KeyKeeper};
@@ -98,6 +99,10 @@ impl Node {
             Some(own) if !is_data_disk => MetadataClient::here(&unjoined_node, own),
             own => MetadataClient::anywhere(&unjoined_node, settled, own),
         };
+        if let Some(storage) = &storage {
+            let machine = crate::proposals::host_of(&settings.cluster);
+            storage.report_space_pools(space_pools(&*world.disk, &settings.data_dirs, &machine));
+        }
         let served = storage.clone().map(|storage| world.hooks.storage(storage));
         if let Some(storage) = &served {
             let (offered, dir) = (unjoined_node.storage.clone(), unjoined_node.dir.clone());

@@ -137,6 +137,12 @@ pub struct StorageUsage {
     pub is_index_full: bool,
     /// What its space is used for.
     pub tenants: Tenants,
+    /// The part of the live bytes in replicas that are too short to be coded. Earlier releases say 0.
+    pub short_bytes: u64,
+    /// Deleted bytes that compaction is about to free, or has yet to look at.
+    pub reclaiming_bytes: u64,
+    /// Identifies the file systems or pools that its free space comes from, across machines.
+    pub space_pools: Vec<u64>,
 }
 
 /// What a node knows about the use of its space, and its store of blobs does not. Earlier releases say 0.
@@ -144,8 +150,6 @@ pub struct StorageUsage {
 pub struct Tenants {
     /// The log and rows of a data disk's replica of the index.
     pub index_bytes: u64,
-    /// How many other nodes report the same free space.
-    pub other_sharers: u64,
     /// The placement groups that it is in, or has left and not yet swept.
     pub groups: u64,
 }

@@ -19,6 +19,7 @@ use esker_rpc::{DiskState, StorageError};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio_util::sync::CancellationToken;
 
@@ -75,6 +76,9 @@ pub(crate) struct Core {
     pub(crate) retired: CancellationToken,
     /// What maintenance counted last.
     dead_bytes: Mutex<Option<u64>>,
+    /// Deleted bytes that compaction is about to free, or has yet to look at. Only the maintenance loop lowers it.
+    pub(crate) reclaiming_bytes: AtomicU64,
+    pub(crate) is_short_of_room: AtomicBool,
     pub(crate) allocations: Allocations,
     pub(crate) scrub_progress: Progress,
     /// The segments whose headers this round of scrubbing has checked.
@@ -115,6 +119,8 @@ impl Core {
             unwritable: OnceLock::new(),
             retired: CancellationToken::new(),
             dead_bytes: Mutex::default(),
+            reclaiming_bytes: AtomicU64::new(0),
+            is_short_of_room: AtomicBool::new(false),
             allocations: Allocations::default(),
             scrub_progress: Progress::default(),
             scrubbed_headers: Mutex::default(),
@@ -184,6 +190,8 @@ impl Core {
         });
         let is_worthwhile =
             |bytes: u64| bytes >= PUNCH_BYTES_MIN || (bytes >= FULL_PUNCH_BYTES_MIN && *is_full);
+        let left = fragments.iter().map(|(_, bytes)| *bytes).filter(|bytes| !is_worthwhile(*bytes));
+        self.reclaiming_bytes.fetch_add(left.sum(), Ordering::Relaxed);
         for (place, data_bytes) in fragments.iter().filter(|(_, bytes)| is_worthwhile(*bytes)) {
             if let Err(error) = self.punch_one(*place, *data_bytes)
                 && !error.is_not_found()

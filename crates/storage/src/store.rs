@@ -131,6 +131,11 @@ impl SegmentStore {
         maintain::scrub(&self.core, bytes_max, throttle).await
     }
 
+    /// While this is set, compaction copies more to free space. Without it, handing short blobs to other nodes would free nothing.
+    pub fn set_short_of_room(&self, is_short: bool) {
+        self.core.is_short_of_room.store(is_short, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// Compacts and scrubs until `shutdown`. `on_corrupt` gets the blobs that scrubbing or a read found damaged: they
     /// are to be put again. One that isn't may be told of again.
     pub async fn run_maintenance(

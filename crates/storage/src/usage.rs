@@ -6,6 +6,7 @@ use crate::log::storage_error;
 use crate::maintain;
 use esker_rpc::{StorageError, StorageUsage};
 use esker_types::BlobId;
+use std::sync::atomic::Ordering;
 
 impl Core {
     /// The length of a blob; none if it isn't there, if it was found damaged, or if it lies in a segment that is
@@ -35,6 +36,8 @@ impl Core {
             is_index_full: reserved_bytes < space.available_bytes && self.log.is_index_full(),
             blobs: totals.blobs,
             live_bytes: totals.bytes,
+            short_bytes: totals.short_bytes,
+            reclaiming_bytes: self.reclaiming_bytes.load(Ordering::Relaxed),
             dead_bytes,
             scrubbed: self.scrub_progress.get(),
             disk: self.disk_state(),

@@ -33,7 +33,7 @@ async fn three_nodes_lose_a_copy_with_each_node_that_falls_silent() {
     let size = |node: usize, name: &str| whole["nodes"][node]["disk"][name].as_u64().expect("a size");
     let free = |node| size(node, "free_bytes") - size(node, "reserved_bytes");
     let least_free = free(0).min(free(1)).min(free(2));
-    assert_eq!(whole["redundancy"]["usable_bytes"], least_free / 128 * 128, "not the sum of the three");
+    assert_eq!(whole["redundancy"]["usable_bytes"], least_free / 3 / 128 * 128, "they share a file system");
 
     cluster.node_mut(2).kill9();
     let degraded = await_redundancy(&cluster, 2, Some([0, 0]), Some([1, 1]));

@@ -38,6 +38,11 @@ pub struct NodeLiveness {
     pub disk_failed: bool,
     /// Whether it has been silent for `--lost-after`, and is drained instead of lost because stripes may need it (erasure 21).
     pub overdue: bool,
+    /// How many other nodes draw on the same free space.
+    pub other_sharers: u64,
+    /// Those that its room is divided with: the disks of its own server. Other servers may have quotas that nobody sees, and a wrong
+    /// guess must not hold up a rebuild.
+    pub counted_sharers: u64,
     /// What it keeps free for a replica of the index that it is receiving, or is next to take over.
     pub aside_bytes: u64,
     /// What it will keep free once as many disks have failed as may.
@@ -59,7 +64,7 @@ impl NodeLiveness {
 
     /// Its room at its last answer; none if its size is not known.
     pub fn room(&self) -> Option<Room> {
-        let room = crate::room::of(self.usage.as_ref()?)?.taking(self.aside_bytes);
+        let room = crate::room::of(self.usage.as_ref()?, self.counted_sharers)?.taking(self.aside_bytes);
         Some(Room { size_bytes: room.size_bytes.saturating_sub(self.aside_bytes), ..room })
     }
 
@@ -67,6 +72,12 @@ impl NodeLiveness {
     #[must_use]
     pub fn after_failures(self) -> NodeLiveness {
         NodeLiveness { aside_bytes: self.aside_later_bytes, ..self }
+    }
+
+    /// The node with the room that can be promised, which is divided with other servers, too.
+    #[must_use]
+    pub fn with_all_sharers(self) -> NodeLiveness {
+        NodeLiveness { counted_sharers: self.other_sharers, ..self }
     }
 
     /// Whether it takes no blobs despite its room, because the disk with its blob index is full.
@@ -240,6 +251,7 @@ impl Liveness {
             log_change(node, silent_before, new.silent_for);
             known.insert(node, new);
         }
+        crate::room::count_sharers(view, &mut known);
         crate::heirs::set_room_aside(view, &mut known);
     }
 

@@ -183,7 +183,8 @@ impl TaskContext {
     /// groups only roughly, and sends the move elsewhere once it sees the node so full.
     async fn has_room_for(&self, view: &ClusterView, blob: BlobId) -> bool {
         let Ok(usage) = self.local.usage().await else { return true };
-        let Some(room) = crate::room::of(&usage) else { return true };
+        let other_sharers = self.liveness.of(self.node).map_or(0, |own| own.counted_sharers);
+        let Some(room) = crate::room::of(&usage, other_sharers) else { return true };
         if usage.is_index_full {
             return false;
         }

@@ -316,9 +316,11 @@ fn degraded() -> ClusterView {
 }
 
 #[test]
-fn groups_that_await_their_sweep_count_as_shed() {
+fn groups_that_await_their_sweep_or_compaction_count_as_shed() {
     let shed = |groups| moves_if(&balanced(), 0, |usage| usage.tenants.groups = groups);
     assert_eq!([30, 32, 33].map(shed), [3, 1, 0]);
+    let swept = |bytes| moves_if(&balanced(), 0, |usage| usage.reclaiming_bytes = bytes);
+    assert_eq!([10, 200, 290].map(swept), [3, 1, 0]);
 }
 
 #[test]
@@ -333,7 +335,12 @@ fn a_node_whose_blob_index_is_full_keeps_its_groups_and_gets_no_more() {
 
 #[test]
 fn shared_free_space_counts_once() {
-    let rebuilt = |others| moves_if(&degraded(), 2000, |usage| usage.tenants.other_sharers = others);
+    let view = degraded();
+    let rebuilt = |counted_sharers| {
+        let liveness =
+            |node| Some(NodeLiveness { counted_sharers, ..filled(&view, &[5000, 5000, 5000, 2000])(node)? });
+        targets_by(&view, &liveness).len()
+    };
     assert_eq!([0, 4].map(rebuilt), [10, 3]);
 }
 

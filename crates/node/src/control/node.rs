@@ -303,7 +303,7 @@ impl AdminApi for NodeControl {
 }
 
 impl NodeControl {
-    async fn collect_status(&self) -> Result<String, ControlError> {
+    pub(super) async fn collect_status(&self) -> Result<String, ControlError> {
         let Some(member) = self.member.get() else {
             let hello = self.founding.hello();
             let waits = self.waiting.reason().map(|reason| format!(": it waits for {reason}"));

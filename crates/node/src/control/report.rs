@@ -242,9 +242,10 @@ impl Report {
             redundancy(view, status, &late, corrupt).filter(|_| findings.unknown_loss.is_none());
         status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         status.warnings.extend(index_disks::pending_move(view));
-        let (rows, later) = (rows.unwrap_or_default(), |node| Some(liveness(node)?.after_failures()));
+        let promised = |node| Some(liveness(node)?.with_all_sharers());
+        let (rows, later) = (rows.unwrap_or_default(), |node| Some(promised(node)?.after_failures()));
         if status.redundancy.is_some()
-            && let Some(store) = esker_cluster::room::store(view, &liveness, &rows)
+            && let Some(store) = esker_cluster::room::store(view, &promised, &rows)
             && let Some(rebuilding) = esker_cluster::room::store(view, &later, &rows)
         {
             capacity::assess(status, &store, &rebuilding);
@@ -359,7 +360,7 @@ fn nodes(
             placement_groups: groups_with(view, *node) as u64,
             shards: 0,
             index_space: None,
-            disk: signs.and_then(|signs| signs.usage.clone()).map(|usage| disk(usage, now)),
+            disk: signs.and_then(|signs| Some(disk(signs.usage.clone()?, signs.other_sharers, now))),
         };
         let never_answered = match signs {
             Some(signs) => signs.usage.is_none(),
@@ -394,7 +395,7 @@ fn role_name(role: NodeRole) -> &'static str {
     }
 }
 
-fn disk(usage: StorageUsage, now: Timestamp) -> Disk {
+fn disk(usage: StorageUsage, other_sharers: u64, now: Timestamp) -> Disk {
     let (full, index_full) = (usage.is_full(), usage.is_index_full);
     let StorageUsage { capacity_bytes, free_bytes, blobs, live_bytes, dead_bytes, .. } = usage;
     let StorageUsage { reserved_bytes, scrubbed, disk, wholeness, disks, .. } = usage;
@@ -408,8 +409,10 @@ fn disk(usage: StorageUsage, now: Timestamp) -> Disk {
         capacity_bytes,
         free_bytes,
         reserved_bytes,
+        other_sharers,
         blobs,
         live_bytes,
+        short_bytes: usage.short_bytes,
         dead_bytes,
         scrub,
         retired,

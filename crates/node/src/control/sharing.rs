@@ -5,7 +5,7 @@ use esker_rpc::index_disks::server_of;
 use std::collections::BTreeSet;
 
 /// Whether two disks draw on the same free space.
-pub(super) fn share_space(one: &ServerDisk, other: &ServerDisk) -> bool {
+fn share_space(one: &ServerDisk, other: &ServerDisk) -> bool {
     one.space_pool.is_some() && one.space_pool == other.space_pool && are_siblings(one, other)
 }
 

@@ -2,8 +2,10 @@
 //!
 //! It reads only `mountinfo` and sysfs: containers and the systemd unit have both, but no block devices in `/dev`.
 
-use esker_env::{Disk, OpenMode};
+use crate::settings::DataDirs;
+use esker_env::{Disk, DiskSpace, OpenMode};
 use rustix::fs::{major, minor};
+use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -36,14 +38,9 @@ impl Backing {
             "bcachefs" => mount.source.split(':').map(|source| sysfs.name_of_source(source)).collect(),
             _ => sysfs.name_of_number(&number).into_iter().collect(),
         };
-        let space_pool = match mount.kind {
-            // Only ZFS's own tools can list the devices of a pool.
-            "zfs" => format!("ZFS pool {}", mount.source.split('/').next().unwrap_or_default()),
-            _ => format!("file system {}", mount.number),
-        };
         Backing {
             devices: sysfs.physical(volumes),
-            space_pool: Some(space_pool),
+            space_pool: Some(mount.space_pool()),
             bind_depth: mount.bind_depth,
         }
     }
@@ -64,6 +61,32 @@ pub(super) fn shared_devices<'a>(all: &[&'a Backing]) -> BTreeSet<&'a str> {
     shared
 }
 
+/// Identifies where a node's free space comes from, so that all nodes which draw on it can divide it.
+///
+/// The kernel's boot id names the machine: its containers have the same one, and its clones have not, whatever their host names and
+/// the ids of their file systems are. `host` stands in where there is none.
+pub(crate) fn space_pools(disk: &dyn Disk, dirs: &DataDirs, host: &str) -> Vec<u64> {
+    let pools = dirs.others.iter().chain([&dirs.system]).filter_map(|dir| {
+        let space = disk.space(dir).ok().filter(|space| space.file_system != 0)?;
+        let boot = read_text(disk, "/proc/sys/kernel/random/boot_id", ATTRIBUTE_BYTES_MAX);
+        let mounts = read_text(disk, "/proc/self/mountinfo", MOUNTS_BYTES_MAX).unwrap_or_default();
+        let name = pool_name(boot.as_deref().unwrap_or(host), &mounts, &dir.canonicalize().ok()?, space);
+        Sha256::digest(name).first_chunk().copied().map(u64::from_le_bytes)
+    });
+    pools.collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+fn pool_name(machine: &str, mounts: &str, path: &Path, space: DiskSpace) -> String {
+    let number = format!("{}:{}", major(space.file_system), minor(space.file_system));
+    let mount = Mount::find(mounts, path, &number).unwrap_or(Mount { number: &number, ..Mount::default() });
+    match mount.kind {
+        // Each container has its own, which shows only the size of the file system below.
+        "overlay" => format!("{machine} overlay {}", space.total_bytes),
+        "nfs" | "nfs4" => mount.source.to_owned(),
+        _ => format!("{machine} {}", mount.space_pool()),
+    }
+}
+
 /// A line of `mountinfo`; see proc(5).
 #[derive(Default)]
 struct Mount<'a> {
@@ -82,6 +105,14 @@ impl<'a> Mount<'a> {
         above
             .filter(|mount| mount.number == number || (mount.kind == "btrfs" && number.starts_with("0:")))
             .max_by_key(|mount| (mount.number == number, mount.point.as_os_str().len()))
+    }
+
+    fn space_pool(&self) -> String {
+        match self.kind {
+            // Only ZFS's own tools can list the devices of a pool.
+            "zfs" => format!("ZFS pool {}", self.source.split('/').next().unwrap_or_default()),
+            _ => format!("file system {}", self.number),
+        }
     }
 
     fn parse(line: &'a str) -> Option<Mount<'a>> {
@@ -303,5 +334,22 @@ fs/btrfs/features/raid56";
         assert_eq!(blind(1).shared_with(&blind(1)), Some("file system 8:1"));
         assert_eq!(blind(1).shared_with(&blind(2)), None);
         assert_eq!(Backing::default().shared_with(&Backing::default()), None);
+    }
+
+    #[test]
+    fn containers_share_their_space_but_cloned_machines_only_that_of_a_file_server() {
+        let name = |machine, minor, mount: &str, total_bytes| {
+            let space =
+                DiskSpace { total_bytes, available_bytes: 0, margin: None, file_system: makedev(0, minor) };
+            pool_name(machine, &format!("2 1 0:{minor} {mount} rw"), Path::new("/data"), space)
+        };
+        let (volume, layer) = ("/one /data rw - ext4 /dev/sda", "/ / rw - overlay overlay");
+        assert_eq!(name("a", 1, volume, 9), name("a", 1, "/two /data rw - ext4 /dev/sda", 9));
+        assert_ne!(name("a", 1, volume, 9), name("a", 2, volume, 9));
+        assert_ne!(name("a", 1, volume, 9), name("clone", 1, volume, 9));
+        assert_eq!(name("a", 1, layer, 9), name("a", 2, layer, 9));
+        assert_ne!(name("a", 1, layer, 9), name("a", 2, layer, 8));
+        assert_ne!(name("a", 1, layer, 9), name("clone", 1, layer, 9));
+        assert_eq!(name("a", 1, "/ /data rw - nfs4 nas:/a", 9), name("b", 2, "/ /data rw - nfs4 nas:/a", 9));
     }
 }

@@ -25,6 +25,7 @@ pub struct NodeStore {
     tracker: Tracker,
     rescue: RateLimit,
     tenants: OnceLock<watch::Receiver<Tenants>>,
+    pub(super) space_pools: OnceLock<Vec<u64>>,
 }
 
 impl NodeStore {
@@ -39,12 +40,23 @@ impl NodeStore {
             tracker,
             rescue,
             tenants: OnceLock::new(),
+            space_pools: OnceLock::new(),
         }
     }
 
     /// Makes its usage include these figures. Only the first call counts.
     pub fn report_tenants(&self, tenants: watch::Receiver<Tenants>) {
         let _ = self.tenants.set(tenants);
+    }
+
+    /// Makes its usage say where its free space comes from. Only the first call counts.
+    pub fn report_space_pools(&self, pools: Vec<u64>) {
+        let _ = self.space_pools.set(pools);
+    }
+
+    /// See [`SegmentStore::set_short_of_room`].
+    pub fn set_short_of_room(&self, is_short: bool) {
+        self.units.0.iter().filter_map(Unit::store).for_each(|store| store.set_short_of_room(is_short));
     }
 
     pub(super) fn tenants(&self) -> Tenants {

@@ -216,7 +216,8 @@ impl Storage for NodeStore {
         // First, so that a sweep is never reported without the space that it has freed.
         let tenants = self.tenants();
         let usage = self.look(super::usage::usage).await?;
-        Ok(StorageUsage { wholeness: self.tracker().wholeness(), tenants, ..usage })
+        let space_pools = self.space_pools.get().cloned().unwrap_or_default();
+        Ok(StorageUsage { wholeness: self.tracker().wholeness(), tenants, space_pools, ..usage })
     }
 
     fn claims_all_listed(&self) -> bool {

@@ -61,6 +61,7 @@ pub(super) fn usage(units: &Units) -> Result<StorageUsage, StorageError> {
             all.blobs += usage.blobs;
             all.live_bytes += usage.live_bytes;
             all.dead_bytes += usage.dead_bytes;
+            all.short_bytes += usage.short_bytes;
             if (usage.disk == DiskState::Sound || !any_sound) && counted.is_new(unit) {
                 all.capacity_bytes += usage.capacity_bytes;
                 all.free_bytes += usage.free_bytes;
@@ -69,6 +70,7 @@ pub(super) fn usage(units: &Units) -> Result<StorageUsage, StorageError> {
             }
             if usage.disk == DiskState::Sound {
                 all.disk = DiskState::Sound;
+                all.reclaiming_bytes += usage.reclaiming_bytes;
             }
             add(&mut all.scrubbed, &mut rounds, usage.scrubbed);
         }

@@ -4,6 +4,7 @@
 //! Earlier releases change the index without it. So it carries a copy of the index's totals, and is derived again at a start
 //! if they differ. Any change by such a release shows there: puts go to a new segment, and deletions alone lower the count.
 
+use super::totals::RELEASED_BYTES;
 use super::{BlobRow, Index, IndexError, Totals};
 use crate::format::fields::{blob_at, blob_bytes};
 use bytes::Bytes;
@@ -26,7 +27,8 @@ fn key(hash: u64, blob: BlobId) -> Vec<u8> {
 impl Index {
     /// Whether the second order has the same blobs as the first.
     pub(super) fn has_current_stamp(&self) -> Result<bool, KvError> {
-        Ok(self.engine.get(&self.by_hash, &STAMP)?.as_deref() == Some(&self.totals().encode()))
+        Ok(self.engine.get(&self.by_hash, &STAMP)?.as_deref()
+            == Some(&self.totals().encode()[..RELEASED_BYTES]))
     }
 
     /// Derives the second order unless it is current. Reads every row then.
@@ -77,7 +79,7 @@ impl Index {
     }
 
     pub(super) fn stamp(&self, batch: &mut Batch, totals: Totals) {
-        batch.put(&self.by_hash, STAMP.to_vec(), totals.encode());
+        batch.put(&self.by_hash, STAMP.to_vec(), totals.encode()[..RELEASED_BYTES].to_vec());
     }
 
     /// A page of some groups' blobs in [`ListOrder::Hash`].

@@ -62,8 +62,8 @@ impl<'a> Changes<'a> {
         counted: &[(Location, u64)],
         new: Option<BlobRow>,
     ) {
-        old.iter().for_each(|row| self.went.add(row));
-        new.iter().for_each(|row| self.came.add(row));
+        old.iter().for_each(|row| self.went.add(blob, row));
+        new.iter().for_each(|row| self.came.add(blob, row));
         for (place, bytes) in counted {
             self.live.entry(place.segment).or_default().1 += bytes;
         }

@@ -109,16 +109,23 @@ impl Index {
         Ok(index)
     }
 
-    /// The totals as they are stored, or, in an index that has none yet, counted.
+    /// The totals as they are stored. What an earlier release did not store is counted.
     fn read_totals(&self) -> Result<Totals, KvError> {
-        let stored = self.engine.get(&self.meta, META_TOTALS)?;
-        if let Some(totals) = stored.and_then(|bytes| Totals::decode(&bytes).ok()) {
-            return Ok(totals);
+        let row = self.engine.get(&self.meta, META_TOTALS)?.unwrap_or_default();
+        let Ok(mut stored) = Totals::decode(&row) else { return self.count_totals() };
+        if row.len() == totals::RELEASED_BYTES {
+            // A statistic must not keep a damaged index from opening. The higher figure promises less room.
+            stored.short_bytes = self.count_totals().map_or(stored.bytes, |counted| counted.short_bytes);
         }
+        Ok(stored)
+    }
+
+    fn count_totals(&self) -> Result<Totals, KvError> {
         let mut totals = Totals::default();
         for pair in self.engine.view()?.range(&self.blobs, KeyRange::all(), Direction::Forward)? {
-            if let Ok(row) = BlobRow::decode(&pair?.1) {
-                totals.add(&row);
+            let (key, value) = pair?;
+            if let (Ok(blob), Ok(row)) = (blob_at(&key, 0), BlobRow::decode(&value)) {
+                totals.add(blob, &row);
             }
         }
         Ok(totals)

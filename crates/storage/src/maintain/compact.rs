@@ -18,6 +18,7 @@ use esker_rpc::StorageError;
 use esker_types::BlobId;
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 
 /// How many fragments are copied between two commits, and how many bytes.
@@ -40,8 +41,11 @@ pub struct CompactReport {
     pub tombstones_dropped: u64,
 }
 
-/// Whether the disk is near its reserve.
+/// Whether the disk is near its reserve, or its node is short of room.
 pub(crate) async fn pressure(core: &Arc<Core>) -> Result<Pressure, StorageError> {
+    if core.is_short_of_room.load(Ordering::Relaxed) {
+        return Ok(Pressure::High);
+    }
     let core = core.clone();
     blocking(move || match core.disk.space(&core.dir) {
         Ok(space) if space.available_bytes / 2 < core.options.free_space.bytes(space) => Pressure::High,

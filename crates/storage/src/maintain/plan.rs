@@ -37,7 +37,7 @@ impl SegmentFacts {
     }
 
     /// Disk space that compacting would give back.
-    fn dead_bytes(&self) -> u64 {
+    pub(super) fn dead_bytes(&self) -> u64 {
         self.allocated_bytes.saturating_sub(self.live_bytes + self.tombstone_bytes)
     }
 

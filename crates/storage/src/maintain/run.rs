@@ -6,7 +6,8 @@ use crate::store::SegmentStore;
 use crate::telemetry;
 use esker_env::RateLimit;
 use esker_types::BlobId;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -93,6 +94,8 @@ async fn compact_planned(
     stuck: &mut HashSet<u64>,
     last_contents: &mut Option<(u64, u64)>,
 ) -> Result<(), esker_rpc::StorageError> {
+    let reclaiming = &store.core().reclaiming_bytes;
+    let examined_bytes = reclaiming.load(Relaxed);
     let mut facts = store.segment_facts().await?;
     publish(store.core(), &facts);
     let totals = store.core().index.totals();
@@ -100,8 +103,16 @@ async fn compact_planned(
         // Merging them yields as many again while their tombstones are needed, which would keep an idle disk busy for ever.
         facts.retain(|segment| !segment.is_full_of_tombstones());
     }
-    for segment in plan(&facts, store.core().options.segment_bytes, super::pressure(store.core()).await?) {
-        if !stuck.contains(&segment) && !store.compact_segment(segment, throttle).await?.removed {
+    let mut planned = plan(&facts, store.core().options.segment_bytes, super::pressure(store.core()).await?);
+    planned.retain(|segment| !stuck.contains(segment));
+    let gains: HashMap<u64, u64> = facts.iter().map(|it| (it.number, it.dead_bytes())).collect();
+    let gain = |segments: &[u64]| segments.iter().map(|segment| gains[segment]).sum::<u64>();
+    reclaiming.fetch_add(gain(&planned), Relaxed);
+    reclaiming.fetch_sub(examined_bytes, Relaxed);
+    for (at, &segment) in planned.iter().enumerate() {
+        let report = store.compact_segment(segment, throttle).await;
+        reclaiming.fetch_sub(if report.is_ok() { gains[&segment] } else { gain(&planned[at..]) }, Relaxed);
+        if !report?.removed {
             tracing::warn!(segment, "a segment can't be emptied: a blob in it is damaged");
             stuck.insert(segment);
         }

@@ -80,6 +80,42 @@ fn the_background_loop_compacts_and_reports_damage_until_it_is_stopped() {
     });
 }
 
+#[test]
+fn short_blobs_count_as_being_reclaimed_until_compaction_has_freed_them_or_declined_to() {
+    // The last disk has no room to copy a segment.
+    for (is_short, free_bytes, is_freed) in
+        [(false, 20 << 20, false), (true, 20 << 20, true), (true, 1 << 20, false)]
+    {
+        let (mut world, disk) = World::simulated();
+        world.options.segment_bytes = 9 << 20;
+        world.options.maintenance_bytes_per_second = 1 << 30;
+        runtime().block_on(async {
+            let (store, _) = world.open();
+            let bytes = content(0, 60_000);
+            for number in 0..170 {
+                store.put(blob(number), FENCE, body(bytes.clone(), 100_000)).await.unwrap();
+            }
+            store
+                .delete(&(0..150).filter(|number| number % 5 < 2).map(blob).collect::<Vec<_>>())
+                .await
+                .unwrap();
+            disk.limit_free_space(free_bytes);
+            store.set_short_of_room(is_short);
+            assert_eq!(store.usage().await.unwrap().reclaiming_bytes, 60 * 60_000);
+            let (first, stop) = (world.segment_files().into_iter().min().unwrap(), CancellationToken::new());
+            let settled = async {
+                while store.usage().await.unwrap().reclaiming_bytes > 0 {
+                    tokio::task::yield_now().await;
+                }
+                stop.cancel();
+            };
+            let both = futures::future::join(store.run_maintenance(&stop, |_| {}), settled);
+            tokio::time::timeout(std::time::Duration::from_secs(60), both).await.unwrap();
+            assert_eq!(!world.segment_files().contains(&first), is_freed, "with {free_bytes} bytes free");
+        });
+    }
+}
+
 /// Flips a bit of a blob, wherever it is.
 fn damage(world: &World, disk: &esker_env::SimDisk, number: u64, length: u64) {
     let victim = content(number, length);

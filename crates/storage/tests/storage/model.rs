@@ -43,6 +43,7 @@ async fn check(store: &SegmentStore, model: &BTreeMap<u64, u64>) {
     assert_eq!(listed, wanted);
     let usage = store.usage().await.unwrap();
     assert_eq!((usage.blobs, usage.live_bytes), (model.len() as u64, model.values().sum()));
+    assert_eq!(usage.short_bytes, model.values().filter(|length| **length < 256 << 10).sum::<u64>());
     for (number, length) in model {
         let bytes = read_all(store, blob(*number), *length).await;
         assert!(

@@ -96,3 +96,21 @@ fn a_store_that_lists_a_blob_of_a_lost_segment_does_not_claim_all() {
         assert!(by_hash(&store).await.len() == 2 && !store.claims_all_listed());
     });
 }
+
+#[test]
+fn short_replicas_are_counted_in_the_index_of_an_earlier_release() {
+    let (world, _) = World::simulated();
+    runtime().block_on(async {
+        let (store, _) = world.open();
+        for (number, length) in [(1, 262_143), (2, 262_144)] {
+            store.put(blob(number), FENCE, body(content(number, length), 100_000)).await.unwrap();
+        }
+        store.close().await.unwrap();
+        drop(store);
+        let (meta, mut batch) = (world.engine.open_keyspace("storage.meta").unwrap(), Batch::new());
+        let totals = world.engine.get(&meta, b"totals").unwrap().unwrap();
+        batch.put(&meta, b"totals".to_vec(), totals[..25].to_vec());
+        world.engine.commit(batch, Durability::Buffered).unwrap();
+        assert_eq!(world.open().0.usage().await.unwrap().short_bytes, 262_143);
+    });
+}

@@ -251,8 +251,14 @@ pub struct Disk {
     /// The part of that which uploads can't take.
     #[serde(default)]
     pub reserved_bytes: u64,
+    /// How many other nodes draw on the same free space.
+    #[serde(default)]
+    pub other_sharers: u64,
     pub blobs: u64,
     pub live_bytes: u64,
+    /// The part of the live bytes in replicas that are too short to be coded.
+    #[serde(default)]
+    pub short_bytes: u64,
     pub dead_bytes: u64,
     pub scrub: Scrub,
     /// Whether all of its disks failed, and take no data any more.

@@ -57,7 +57,7 @@ impl Intent {
             {
                 let Some(index_bytes) = index_bytes else {
                     return Err(ControlError::Refused(format!(
-                        "disk {} would take over the index, whose size could not be measured: try again",
+                        "disk {} would take over the index, but no complete replica of it could be measured: try again",
                         record.info.address
                     )));
                 };
@@ -82,6 +82,11 @@ impl Intent {
         liveness: &LivenessOf<'_>,
     ) -> Result<(), ControlError> {
         let changed = self.applied_to(view);
+        let liveness = &|node| match self {
+            // What a drained server frees goes to those that share its space.
+            Intent::Drain(_) => liveness(node),
+            Intent::Convert { .. } => liveness(node).map(NodeLiveness::with_all_sharers),
+        };
         let later = |node| match self {
             // Only a working disk has a replica of the index, or room for one, to pass on.
             Intent::Drain(drained) if liveness(drained).is_some_and(|it| !it.is_down()) => {
@@ -103,9 +108,8 @@ impl Intent {
                     .unwrap_or(*code);
             }
         }
-        // Nothing counts the blobs that are too short to be coded. Once there is a code, they are the replicas that are left.
-        if let (None, Some(code)) = (view.code(), changed.code()) {
-            after.coded.push((code, std::mem::take(&mut after.replicated_bytes)));
+        if view.code().is_none() {
+            room::finish_coding(&mut after, &changed, &later);
         }
         let shortfall = after.shortfall_bytes();
         if shortfall <= before.shortfall_bytes() {
@@ -146,6 +150,11 @@ mod tests {
 
     /// The refusal, if any, on four nodes of 100 MiB that are so full: of shards of 2+2 under `auto`, and otherwise of replicas.
     fn refusal(mode: &str, percent: u64, intent: Intent) -> Option<String> {
+        refusal_with_short(mode, percent, 0, intent)
+    }
+
+    /// The same if `short` MiB on each node are too short to be coded.
+    fn refusal_with_short(mode: &str, percent: u64, short: u64, intent: Intent) -> Option<String> {
         let nodes =
             (1..=4).map(|id: u64| sample::node(id, NodeState::Active, &format!("{id}:1"), &id.to_string()));
         let sets = [[1, 2, 3], [2, 3, 4], [1, 3, 4], [1, 2, 4]];
@@ -156,7 +165,7 @@ mod tests {
             ErasureRecord { settings, ever_on: true },
         );
         let (live_bytes, mut erasure) = (percent << 20, ErasureStatus::default());
-        if let Some(code) = view.code() {
+        if let Some(code) = view.code().filter(|_| mode == "auto") {
             erasure.nodes =
                 (1..=4).map(|id| (NodeId(id), Tally { count: percent, bytes: live_bytes })).collect();
             erasure.codes = vec![(code, Tally { count: percent, bytes: 2 * live_bytes })];
@@ -165,6 +174,7 @@ mod tests {
             capacity_bytes: 100 << 20,
             free_bytes: (100 - percent) << 20,
             live_bytes,
+            short_bytes: short << 20,
             ..StorageUsage::default()
         };
         let liveness = |_| Some(NodeLiveness { usage: Some(usage.clone()), ..NodeLiveness::default() });
@@ -194,6 +204,11 @@ mod tests {
         assert!(refusal("off", 68, to(4, "off")).is_some());
         assert!(refusal("off", 68, to(0, "1+3")).is_some());
         assert!(refusal("auto", 61, to(0, "1+2")).is_some());
+        // Short replicas neither shrink nor grow with a code, and long ones that await coding do.
+        assert_eq!(refusal_with_short("off", 80, 50, to(4, "2+2")), None);
+        assert!(refusal_with_short("off", 80, 60, to(4, "2+2")).is_some());
+        assert_eq!(refusal_with_short("off", 80, 60, to(0, "1+3")), None);
+        assert!(refusal("2+2", 68, to(0, "1+3")).is_some());
         for (mode, intent) in
             [("off", to(2, "off")), ("off", to(0, "2+2")), ("auto", to(0, "3+1")), ("auto", to(0, "off"))]
         {

@@ -29,8 +29,8 @@ pub(super) fn plan(
     };
     let shares = code.map(|code| topology.shares(code));
     let active = active_disks(view, nodes)?;
-    let size = |id| active.iter().find(|(other, ..)| *other == id).map(|(.., disk)| disk.capacity_bytes);
-    let raw_bytes: u64 = active.iter().map(|(.., disk)| disk.capacity_bytes).sum();
+    let size = |id| active.iter().find(|(other, ..)| *other == id).map(|(.., disk)| own_bytes(disk));
+    let raw_bytes: u64 = active.iter().map(|(.., disk)| own_bytes(disk)).sum();
     let replicas = u64::from(view.settings().replicas.get()).min(active.len() as u64).max(1);
     let replicated_bytes = crate::control::redundancy::replicated_bytes(view, size);
     let mut plan = Plan { raw_bytes, replicated_bytes, ..Plan::default() };
@@ -53,7 +53,7 @@ pub(super) fn plan(
     let shares = match shares {
         Ok(shares) => shares,
         Err(misfit) => {
-            let sizes: Vec<u64> = active.iter().map(|(.., disk)| disk.capacity_bytes).collect();
+            let sizes: Vec<u64> = active.iter().map(|(.., disk)| own_bytes(disk)).collect();
             return Ok(Plan { misfit: Some(misfit.to_string()), notes: vec![preview(code, &sizes)], ..plan });
         }
     };
@@ -68,11 +68,20 @@ pub(super) fn plan(
     let to_recode: u64 =
         rows.codes.iter().filter(|(other, _)| !is_current(*other)).map(|(_, it)| it.bytes).sum();
     plan.notes = notes(view, code, active.len());
+    let short_bytes: u64 = nodes.iter().flat_map(|node| &node.disk).map(|disk| disk.short_bytes).sum();
+    if short_bytes > 0 {
+        plan.notes.push(format!(
+            "the usable space is for large objects; {} in pieces below 256 KiB will stay replicas",
+            bytes(short_bytes / replicas)
+        ));
+    }
     let uncoded = reported_backlog(view, rows).unwrap_or_else(|| {
-        let live_bytes: u64 = nodes.iter().filter_map(|node| node.disk.as_ref()).map(|disk| disk.live_bytes).sum();
+        let live_bytes: u64 =
+            nodes.iter().filter_map(|node| node.disk.as_ref()).map(|disk| disk.live_bytes).sum();
         let shard_bytes: u64 = rows.nodes.iter().map(|(_, tally)| tally.bytes).sum();
-        let estimate = live_bytes.saturating_sub(shard_bytes) / replicas;
-        let note = "the data to convert is an estimate, which includes small objects and deleted ones that are not reclaimed yet";
+        let estimate = live_bytes.saturating_sub(shard_bytes + short_bytes) / replicas;
+        let note =
+            "the data to convert is an estimate, which includes deleted objects that are not reclaimed yet";
         plan.notes.extend((estimate > 0).then(|| note.to_owned()));
         estimate
     });
@@ -80,6 +89,14 @@ pub(super) fn plan(
     let rate = settings.bytes_per_second.saturating_mul(active.len() as u64);
     plan.convert_seconds = plan.to_convert_bytes.div_ceil(rate.max(1));
     Ok(plan)
+}
+
+/// A node's part of its disks' size.
+fn own_bytes(disk: &Disk) -> u64 {
+    match disk.other_sharers {
+        0 => disk.capacity_bytes,
+        others => disk.live_bytes + disk.dead_bytes + disk.free_bytes / (others + 1),
+    }
 }
 
 /// The bytes that nodes have found to code, which leaves out garbage. They look only while there is a code.
@@ -192,5 +209,17 @@ mod tests {
             (plan.to_convert_bytes, plan.notes.concat().contains("estimate"))
         };
         assert_eq!((to_convert(3), to_convert(2)), ((30, false), (500, true)));
+    }
+
+    #[test]
+    fn shared_space_counts_once_and_short_replicas_are_not_converted() {
+        let (view, mut nodes) = cluster(&[("a", 3), ("b", 3), ("c", 3)], settings("off"));
+        for disk in nodes.iter_mut().flat_map(|node| &mut node.disk) {
+            (disk.other_sharers, disk.live_bytes, disk.short_bytes) = (2, 500, 400);
+            disk.free_bytes = 1500;
+        }
+        let plan = plan(&view, &ErasureStatus::default(), &nodes, "2+1".parse().ok()).unwrap();
+        assert_eq!((plan.raw_bytes, plan.usable_bytes, plan.to_convert_bytes), (3_000, 2_000, 100));
+        assert!(plan.notes.concat().contains("will stay replicas"), "{plan:?}");
     }
 }

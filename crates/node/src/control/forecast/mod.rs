@@ -9,7 +9,8 @@ pub use watch::METRICS;
 pub(crate) use watch::SpaceWatch;
 pub(super) use watch::{ReplicaReply, ask_index_spaces};
 
-use super::status::Status;
+use super::redundancy::LAG_ENTRIES_MAX;
+use super::status::{Follower, Group, Status};
 use esker_client::api::cluster::outlook::{Forecast, IndexSpace};
 use history::Growth;
 
@@ -35,11 +36,17 @@ fn full_within_seconds(forecast: Option<Forecast>) -> u64 {
     forecast.and_then(|it| it.full_in_days).map_or(0, |days| days.saturating_add(1).saturating_mul(86_400))
 }
 
-/// None if no replica was measured. A node that gives no size may be ailing or gone, so another's replica stands in for its own.
-fn largest_index(answers: &[Option<IndexSpace>]) -> Option<u64> {
-    let mut sizes = answers.iter().map(|space| space.as_ref()?.index_bytes);
-    let largest = sizes.clone().flatten().max().unwrap_or(0);
-    (largest > 0 || sizes.all(|size| size.is_some())).then_some(largest)
+/// The largest of these nodes' replicas. None unless one of them is complete: one that is catching up may be far smaller.
+fn largest_index(sizes: &[(&str, u64)], groups: &[Group]) -> Option<u64> {
+    let is_current =
+        |it: &Follower| !it.lost_entries && it.lag_entries.is_some_and(|lag| lag <= LAG_ENTRIES_MAX);
+    let is_complete = |node: &str| {
+        let mut replicas =
+            groups.iter().flat_map(|group| &group.followers).filter(|it| it.node == node).peekable();
+        replicas.peek().is_some() && replicas.all(is_current)
+    };
+    let is_known = sizes.iter().any(|(node, bytes)| *bytes > 0 && is_complete(node));
+    sizes.iter().map(|(_, bytes)| *bytes).max().filter(|_| is_known)
 }
 
 pub(super) fn warning(status: &Status) -> Option<String> {
@@ -62,13 +69,21 @@ mod tests {
     use crate::control::status::Node;
 
     #[test]
-    fn an_index_that_was_not_measured_is_not_taken_for_empty() {
-        let answer = |index_bytes| Some(IndexSpace { index_bytes, ..IndexSpace::default() });
-        assert_eq!(largest_index(&[answer(Some(7)), answer(None)]), Some(7));
-        assert_eq!(largest_index(&[answer(None)]), None);
-        assert_eq!(largest_index(&[answer(Some(0)), None]), None);
-        assert_eq!(largest_index(&[answer(Some(7)), answer(Some(3)), None]), Some(7));
-        assert_eq!(largest_index(&[]), Some(0));
+    fn only_a_complete_replica_tells_the_size_of_the_index() {
+        let group = |lags: &[(&str, Option<u64>)]| {
+            let follower = |&(node, lag_entries): &(&str, _)| Follower {
+                node: node.to_owned(),
+                lag_entries,
+                ..Follower::default()
+            };
+            Group { followers: lags.iter().map(follower).collect(), ..Group::default() }
+        };
+        let groups =
+            [group(&[("whole", Some(2)), ("new", None), ("late", Some(0))]), group(&[("late", Some(5000))])];
+        assert_eq!(largest_index(&[("whole", 7), ("new", 3)], &groups), Some(7));
+        assert_eq!(largest_index(&[("whole", 7), ("late", 9)], &groups), Some(9));
+        assert_eq!(largest_index(&[("whole", 0), ("new", 3), ("late", 3), ("no member", 3)], &groups), None);
+        assert_eq!(largest_index(&[], &groups), None);
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 use super::SpaceWatch;
 use crate::control::node::{Member, NodeControl};
-use crate::control::redundancy::pool_sharers;
 use crate::replica;
 use esker_env::{Disk, DiskResult, EntryKind, OpenMode, spawn_blocking};
 use esker_storage::DataDir;
@@ -15,17 +14,13 @@ const INTERVAL: Duration = Duration::from_secs(2);
 impl NodeControl {
     /// Runs until it is dropped, if this node is a data disk.
     pub(super) async fn watch_tenants(&self, member: &Member) {
-        let (watch, own) = (member.report.space(), self.founding.hello().node);
         if self.disks.is_none() || member.census.nodes.own().is_none() {
             return;
         }
         loop {
-            let measured = watch.index_bytes().await;
-            let other_sharers = pool_sharers(&self.own_disks(), own) - 1;
-            member.census.liveness.tenants.send_modify(|tenants| {
-                tenants.other_sharers = other_sharers;
-                tenants.index_bytes = measured.unwrap_or(tenants.index_bytes);
-            });
+            if let Some(bytes) = member.report.space().index_bytes().await {
+                member.census.liveness.tenants.send_modify(|tenants| tenants.index_bytes = bytes);
+            }
             tokio::time::sleep(INTERVAL).await;
         }
     }

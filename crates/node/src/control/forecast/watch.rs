@@ -130,26 +130,26 @@ async fn ask_space(peers: &dyn Peers, address: &str) -> Option<IndexSpace> {
 }
 
 impl NodeControl {
-    /// The largest replica among the nodes that keep only the index, and are not `absent`. None if that is unknown.
+    /// The largest replica of the index on a disk. None if that is unknown, although an index disk is not `absent`.
     pub(in crate::control) async fn largest_index_bytes(
         &self,
         member: &Member,
         view: &ClusterView,
         absent: &BTreeSet<NodeId>,
     ) -> Option<u64> {
-        let (own, mut calls) = (self.founding.hello().node, Vec::new());
-        for (node, record) in view.nodes() {
-            if !absent.contains(node) && record.takes_part() && keeps_only_index(&record.info) {
-                calls.push(async move {
-                    if *node == own {
-                        member.report.space().index_space(view, own).await
-                    } else {
-                        ask_space(&*self.peers, &record.info.address).await
-                    }
-                });
-            }
-        }
-        super::largest_index(&join_all(calls).await)
+        // Only the leader's status says who has caught up.
+        let status: Status = serde_json::from_str(&self.collect_status().await.ok()?).ok()?;
+        let present =
+            || view.nodes().iter().filter(|(id, record)| !absent.contains(id) && record.takes_part());
+        let size = |id: NodeId| {
+            let name = id.to_string();
+            let node = status.nodes.iter().find(|node| node.id == name)?;
+            let pinged = || Some(member.census.liveness.of(id)?.usage?.tenants.index_bytes);
+            Some((node.id.as_str(), node.index_space.and_then(|space| space.index_bytes).or_else(pinged)?))
+        };
+        let sizes: Vec<_> = present().filter_map(|(id, _)| size(*id)).collect();
+        let has_index_disk = present().any(|(_, record)| keeps_only_index(&record.info));
+        super::largest_index(&sizes, &status.groups).or((!has_index_disk).then_some(0))
     }
 
     /// Keeps measuring until it is dropped.

@@ -6,7 +6,7 @@ mod space;
 
 pub(crate) use layout::host_majorities;
 pub(super) use layout::warnings;
-pub(super) use space::{pool_sharers, replicated_bytes};
+pub(super) use space::replicated_bytes;
 
 use super::erasure::stripe_margin;
 use super::status::{Disk, Group, Margin, Node, Redundancy, Status};
@@ -17,7 +17,7 @@ use esker_types::{Code, NodeId, NodeRole, NodeState};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A voter that is further behind is catching up. Every follower of a busy leader lacks a few entries.
-const LAG_ENTRIES_MAX: u64 = 1_000;
+pub(super) const LAG_ENTRIES_MAX: u64 = 1_000;
 
 /// A zone and a host's name. As in placement, hosts of the same name in two zones are two hosts.
 type Host<'a> = (&'a str, &'a str);

@@ -186,6 +186,8 @@ fn usable_space_ends_when_the_first_node_is_full() {
     assert_eq!(usable(&status), Some(900), "1,800 bytes for two replicas");
     disk(&mut status, 2).free_bytes = 100;
     assert_eq!(usable(&status), Some(150));
+    disk(&mut status, 2).other_sharers = 1;
+    assert_eq!(usable(&status), Some(75));
     disk(&mut status, 2).full = true;
     assert_eq!(usable(&status), Some(0));
 }
@@ -305,17 +307,34 @@ fn a_full_index_disk_and_a_server_that_does_not_list_its_disks_lower_the_margin(
 }
 
 #[test]
-fn disks_on_one_device_count_as_one_unless_that_is_allowed_and_shared_space_always_counts_once() {
+fn disks_on_one_device_count_as_one_unless_that_is_allowed() {
     let figures = |change: fn(&mut ServerDisk)| {
         let mut server = cluster(&["a/1", "a/2", "a/3"], &[0, 1, 2], &[&[0, 1, 2]]);
         list_disks(&mut server.1);
         server.1.disks[..2].iter_mut().for_each(change);
         let found = known(&server);
-        (found.without_outage, found.without_data_loss, found.usable_bytes)
+        (found.without_outage, found.without_data_loss)
     };
-    assert_eq!(figures(|_| ()), (margin(1, 0), margin(2, 0), 600));
-    assert_eq!(figures(|disk| disk.devices = vec!["sda".to_owned()]), (margin(0, 0), margin(1, 0), 600));
+    assert_eq!(figures(|_| ()), (margin(1, 0), margin(2, 0)));
+    assert_eq!(figures(|disk| disk.devices = vec!["sda".to_owned()]), (margin(0, 0), margin(1, 0)));
     let allowed =
         figures(|disk| (disk.space_pool, disk.shared_device_allowed) = (Some("p".to_owned()), true));
-    assert_eq!(allowed, (margin(1, 0), margin(2, 0), 300));
+    assert_eq!(allowed, (margin(1, 0), margin(2, 0)));
+}
+
+#[test]
+fn usable_space_under_a_code_allows_for_the_share_of_short_objects() {
+    let usable = |(short_bytes, uncoded_bytes, coded_bytes): (u64, u64, u64)| {
+        let (view, mut status) = coded(&["a", "b", "c"], &[0, 1, 2], "2+1", "2+1");
+        let erasure = status.erasure.as_mut().unwrap();
+        erasure.codes[0].bytes = coded_bytes;
+        erasure.nodes.iter_mut().for_each(|node| node.shard_bytes = coded_bytes / 2);
+        for disk in status.nodes.iter_mut().flat_map(|node| &mut node.disk) {
+            (disk.short_bytes, disk.live_bytes) =
+                (short_bytes, short_bytes + uncoded_bytes + coded_bytes / 2);
+        }
+        known(&(view, status)).usable_bytes
+    };
+    assert_eq!([(0, 50, 50), (50, 0, 50), (50, 50, 0), (50, 0, 0)].map(usable), [1200, 800, 800, 600]);
+    assert!(usable((1, 0, 0)) > 1000, "one short object makes no mix");
 }

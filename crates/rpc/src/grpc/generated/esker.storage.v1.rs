@@ -446,12 +446,18 @@ pub struct Usage {
     /// The log and rows of a data disk's replica of the index.
     #[prost(uint64, tag = "12")]
     pub index_bytes: u64,
-    /// How many other nodes report the same free space.
-    #[prost(uint64, tag = "13")]
-    pub other_sharers: u64,
     /// The placement groups that it is in, or has left and not yet swept.
     #[prost(uint64, tag = "14")]
     pub groups: u64,
+    /// The part of the live bytes in replicas that are too short to be coded.
+    #[prost(uint64, tag = "15")]
+    pub short_bytes: u64,
+    /// Deleted bytes that compaction is about to free, or has yet to look at.
+    #[prost(uint64, tag = "16")]
+    pub reclaiming_bytes: u64,
+    /// Identifies the file systems or pools that its free space comes from, across machines.
+    #[prost(uint64, repeated, tag = "17")]
+    pub space_pools: ::prost::alloc::vec::Vec<u64>,
 }
 /// One disk of a node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -103,7 +103,7 @@ pub(super) fn read_page(page: &proto::Page) -> Option<BlobPage> {
 pub(super) fn usage(usage: StorageUsage) -> proto::Usage {
     let StorageUsage { capacity_bytes, free_bytes, blobs, live_bytes, dead_bytes, .. } = usage;
     let StorageUsage { reserved_bytes, scrubbed, disk, wholeness, disks, .. } = usage;
-    let Tenants { index_bytes, other_sharers, groups } = usage.tenants;
+    let Tenants { index_bytes, groups } = usage.tenants;
     proto::Usage {
         capacity_bytes,
         free_bytes,
@@ -117,8 +117,10 @@ pub(super) fn usage(usage: StorageUsage) -> proto::Usage {
         disks: disks.into_iter().map(self::disk).collect(),
         index_full: usage.is_index_full,
         index_bytes,
-        other_sharers,
         groups,
+        short_bytes: usage.short_bytes,
+        reclaiming_bytes: usage.reclaiming_bytes,
+        space_pools: usage.space_pools,
     }
 }
 
@@ -164,11 +166,10 @@ pub(super) fn read_usage(usage: proto::Usage) -> StorageUsage {
         wholeness: wholeness(usage.lacking),
         disks: usage.disks.into_iter().map(read_disk).collect(),
         is_index_full: usage.index_full,
-        tenants: Tenants {
-            index_bytes: usage.index_bytes,
-            other_sharers: usage.other_sharers,
-            groups: usage.groups,
-        },
+        short_bytes: usage.short_bytes,
+        reclaiming_bytes: usage.reclaiming_bytes,
+        space_pools: usage.space_pools,
+        tenants: Tenants { index_bytes: usage.index_bytes, groups: usage.groups },
     }
 }
 
@@ -271,7 +272,10 @@ mod tests {
             wholeness: Wholeness::Lacking,
             disks: disks.collect(),
             is_index_full: true,
-            tenants: Tenants { index_bytes: 3, other_sharers: 2, groups: 1 },
+            tenants: Tenants { index_bytes: 3, groups: 1 },
+            short_bytes: 2,
+            reclaiming_bytes: 10,
+            space_pools: vec![11, u64::MAX],
         };
         assert_eq!(read_usage(usage(sent.clone())), sent);
         assert_eq!(read_usage(usage(StorageUsage::default())), StorageUsage::default());
