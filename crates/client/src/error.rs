@@ -1,6 +1,7 @@
 //! The one error of all calls, and the one parser of error replies.
 
 use crate::Fields as _;
+use esker_s3::ErrorCode;
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
 use http::{HeaderMap, StatusCode};
@@ -97,6 +98,11 @@ impl Refusal {
             message += &format!(
                 " The server's clock shows {time}. Compare that with `date -u` here, and correct the wrong clock."
             );
+        }
+        if message == ErrorCode::NoSuchBucket.default_message()
+            && let Some(bucket) = error.optional("BucketName")
+        {
+            message += &format!(": {bucket}");
         }
         if status.is_redirection() {
             let header = |name: &str| Some(headers.get(name)?.to_str().ok()?.to_owned());

@@ -141,6 +141,7 @@ impl Calls {
             Err(error) => {
                 count_error(error.code.text());
                 request_trace::refused(error.code.text());
+                request_trace::explained(&error.message);
                 observer::audited(|notes| {
                     notes.is_bad_token = matches!(
                         error.code,

@@ -30,6 +30,11 @@ pub(crate) fn error_reply(head: &Parts, error: &S3Error, id: &str) -> Reply {
 pub(crate) fn record_error(error: &S3Error) {
     count_error(error.code.text());
     request_trace::refused(error.code.text());
+    match error.extra("ArgumentName") {
+        // S3's own messages, which programs match, don't always name it.
+        Some(name) => request_trace::explained(&format!("{name}: {}", error.message)),
+        None => request_trace::explained(&error.message),
+    }
     // What lies behind a failure was told where it happened, with the same request id. That the client wants
     // what Esker has not is no failure.
     if error.status().is_server_error() && error.code != ErrorCode::NotImplemented {

@@ -12,7 +12,7 @@ esker_metric::catalogue! {
     pub const METRICS;
 
     REQUESTS_TOTAL = counter("esker_gateway_requests_total",
-        "Answered requests; `operation` is Unknown if the request could not be parsed")
+        "Answered requests; `operation` is Unknown if the request names none")
         .by(&[label("operation"), label("status")]);
     REQUEST_DURATION_SECONDS = seconds("esker_gateway_request_duration_seconds",
         "Time from the request's head to the start of the reply's body: it includes a whole upload, but only the first bytes of a download")

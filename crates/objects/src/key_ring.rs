@@ -143,6 +143,7 @@ fn lacks_key(name: &str) -> S3Error {
 
 /// For whoever asks for encryption with a key of the ring before there is an active one.
 pub fn no_key_ring() -> S3Error {
-    let message = "SSE-S3 and SSE-KMS need a key ring (--key-ring) on every gateway.";
+    let message = "SSE-S3 and SSE-KMS need a key ring (--key-ring) on every gateway. Without one, leave out \
+                   x-amz-server-side-encryption and SSEAlgorithm.";
     S3Error::message(ErrorCode::NotImplemented, message).with_extra("Header", "x-amz-server-side-encryption")
 }

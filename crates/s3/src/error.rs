@@ -57,7 +57,7 @@ error_codes! {
     IllegalLocationConstraint "IllegalLocationConstraintException" BAD_REQUEST "The specified location-constraint is not valid for the region of this server.";
     IllegalVersioningConfiguration "IllegalVersioningConfigurationException" BAD_REQUEST "The versioning configuration specified in the request is invalid.";
     IncompleteBody "IncompleteBody" BAD_REQUEST "You did not provide the number of bytes specified by the Content-Length HTTP header.";
-    InsufficientStorage "InsufficientStorage" INSUFFICIENT_STORAGE "The cluster has no room for this write. Reads still work.";
+    InsufficientStorage "InsufficientStorage" INSUFFICIENT_STORAGE "The cluster has no room for this write. Reads still work. Add space, or delete versions by their IDs: delete markers free nothing.";
     InternalError "InternalError" INTERNAL_SERVER_ERROR "We encountered an internal error. Please try again.";
     InvalidAccessKeyId "InvalidAccessKeyId" FORBIDDEN "The AWS Access Key Id you provided does not exist in our records.";
     InvalidArgument "InvalidArgument" BAD_REQUEST "Invalid Argument";
@@ -92,11 +92,13 @@ error_codes! {
     MalformedXml "MalformedXML" BAD_REQUEST "The XML you provided was not well-formed or did not validate against our published schema";
     MaxMessageLengthExceeded "MaxMessageLengthExceeded" BAD_REQUEST "Your request was too big.";
     MaxPostPreDataLengthExceeded "MaxPostPreDataLengthExceeded" BAD_REQUEST "Your POST request fields preceding the upload file were too large.";
+    MetadataConfigurationNotFound "MetadataConfigurationNotFound" NOT_FOUND "The metadata configuration was not found";
     MetadataTooLarge "MetadataTooLarge" BAD_REQUEST "Your metadata headers exceed the maximum allowed metadata size";
     MethodNotAllowed "MethodNotAllowed" METHOD_NOT_ALLOWED "The specified method is not allowed against this resource.";
     MissingContentLength "MissingContentLength" LENGTH_REQUIRED "You must provide the Content-Length HTTP header.";
     MissingRequestBody "MissingRequestBodyError" BAD_REQUEST "Request body is empty.";
     MissingSecurityHeader "MissingSecurityHeader" BAD_REQUEST "Your request is missing a required header.";
+    NoSuchAnnotation "NoSuchAnnotation" NOT_FOUND "The specified annotation does not exist.";
     NoSuchBucket "NoSuchBucket" NOT_FOUND "The specified bucket does not exist";
     NoSuchBucketPolicy "NoSuchBucketPolicy" NOT_FOUND "The bucket policy does not exist";
     NoSuchChangeFeed "NoSuchChangeFeed" NOT_FOUND "The bucket records changes only while it has a reader. Add one with `esker reader add`, or follow it with `esker changes --follow`.";
@@ -166,6 +168,11 @@ impl S3Error {
     pub fn with_extra(mut self, name: &'static str, value: impl Into<String>) -> S3Error {
         self.extras.push((name, value.into()));
         self
+    }
+
+    /// The value of an element that was added.
+    pub fn extra(&self, name: &str) -> Option<&str> {
+        self.extras.iter().find(|(its, _)| *its == name).map(|(_, value)| value.as_str())
     }
 
     /// Adds a header to the reply.

@@ -59,6 +59,7 @@ mod profiles;
 mod quotas;
 mod reads;
 mod reclaim;
+mod refusals;
 mod regions;
 mod restored;
 mod settings;

@@ -33,7 +33,7 @@ impl GivenAcl {
         };
         match CannedAcl::parse(&name.to_ascii_lowercase()) {
             Ok(acl) => Ok(GivenAcl::Canned(acl)),
-            Err(UnknownCannedAcl::NotOffered) => Err(S3Error::not_implemented(name)),
+            Err(UnknownCannedAcl::NotOffered) => Err(S3Error::not_implemented(&format!("x-amz-acl: {name}"))),
             Err(error @ UnknownCannedAcl::Unknown) => {
                 Err(S3Error::invalid_argument("x-amz-acl", name, error.to_string()))
             }

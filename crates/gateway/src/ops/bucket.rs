@@ -133,7 +133,13 @@ pub(super) async fn delete(cx: OpContext<'_>, input: &operation::DeleteBucket) -
 fn not_empty(input: &operation::DeleteBucket) -> S3Error {
     let forced = "The bucket is not empty, and MinIO's forced delete is not implemented. Use \
                   `esker bucket remove BUCKET --with-all-versions`.";
-    let message = if input.is_forced { forced } else { ErrorCode::BucketNotEmpty.default_message() };
+    // Without backticks, by which `esker bucket remove` recognizes the obstacles that this flag does not remove.
+    let plain = format!(
+        "{} To remove them with it, run: esker bucket remove {} --with-all-versions",
+        ErrorCode::BucketNotEmpty.default_message(),
+        input.bucket
+    );
+    let message = if input.is_forced { forced.to_owned() } else { plain };
     S3Error::message(ErrorCode::BucketNotEmpty, message).with_extra("BucketName", input.bucket.as_str())
 }
 

@@ -192,7 +192,7 @@ pub(crate) async fn run(
         }
         Operation::CopyObject(input) => Box::pin(copy_object::run(cx, input, recheck)).await,
         Operation::DeleteObject(input) => delete_object::run(cx, &input).await,
-        Operation::ListObjectAnnotations(input) => object_annotations::list(cx, &input).await,
+        Operation::ObjectAnnotations(input) => object_annotations::run(cx, &input).await,
         Operation::GetObjectTagging(input) => object_tagging::get(cx, &input).await,
         Operation::PutObjectTagging(input) => Box::pin(object_tagging::put(cx, &input, &document)).await,
         Operation::DeleteObjectTagging(input) => Box::pin(object_tagging::delete(cx, &input)).await,

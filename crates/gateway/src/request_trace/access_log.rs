@@ -44,6 +44,7 @@ impl Client {
             path = uri.path(),
             status = status.as_ref().map_or("none, the client went away", StatusCode::as_str),
             error,
+            reason = notes.reason.as_deref(),
             received = self.received.unwrap_or(0),
             sent,
             seconds = super::rounded(took),

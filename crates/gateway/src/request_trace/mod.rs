@@ -24,12 +24,16 @@ use esker_env::Clock;
 use esker_objects::headers::VERSION_ID;
 use esker_objects::observer::{self, AuditNotes, Observer, Stage};
 use esker_rpc::trace;
+use esker_s3::printable::printable_lines;
 use esker_types::{BucketName, VersionId};
 use http_body::Body as _;
 use hyper::http::{StatusCode, Uri};
 use stage_times::StageTimes;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+/// Messages may quote what a client sent.
+const REASON_CHARS_MAX: usize = 400;
 
 /// One request, from its head until all of its reply was handed to the connection.
 pub(crate) struct RequestTrace {
@@ -57,6 +61,8 @@ struct Notes {
     status: Option<StatusCode>,
     /// The code of the error that it is answered with.
     error: Option<&'static str>,
+    /// That error's message. Only noted for the access log.
+    reason: Option<String>,
     audit: AuditNotes,
     /// What counts the request until it has ended.
     permits: Vec<Permit>,
@@ -191,6 +197,16 @@ pub(crate) fn deleted(key: &str, version: Option<&VersionId>, error: Option<&'st
 /// The code of the error that the request that is worked on is answered with.
 pub(crate) fn refused(code: &'static str) {
     note(|notes| notes.error = Some(code));
+}
+
+/// Why the request that is worked on was refused.
+pub(crate) fn explained(reason: &str) {
+    observer::with(|request_trace: &RequestTrace| {
+        if request_trace.client.is_some() {
+            let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
+            request_trace.notes().reason = Some(printable_lines(&reason));
+        }
+    });
 }
 
 /// What the request that is worked on asks for.

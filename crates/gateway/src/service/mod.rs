@@ -35,7 +35,7 @@ use esker_objects::observer;
 use esker_rpc::AdminApi;
 use esker_s3::request::minio::MinioRequest;
 use esker_s3::request::target::Resource;
-use esker_s3::request::{Hosting, RequestHead};
+use esker_s3::request::{Hosting, Intent, RequestHead, is_control};
 use esker_s3::website::WebsiteHosts;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, Timestamp};
@@ -172,10 +172,13 @@ impl S3Service {
             }
             (Err(error), _) => Err(error),
         };
-        let mut reply = result.unwrap_or_else(|error| error_reply(&head, &error, &id));
+        let is_understood = progress.operation != UNKNOWN;
+        let mut reply = result.unwrap_or_else(|error| {
+            let error = if website.is_none() { self.attribute(&head, error, &mut progress) } else { error };
+            error_reply(&head, &error, &id)
+        });
         if head.headers.contains_key(header::ORIGIN) && head.method != Method::OPTIONS {
-            let is_stranger =
-                progress.operation == UNKNOWN || website.is_some() && reply.status().is_client_error();
+            let is_stranger = !is_understood || website.is_some() && reply.status().is_client_error();
             let sender = if is_stranger { Sender::Stranger } else { Sender::Known };
             let request_head = arrival.request_head();
             let bucket =
@@ -192,6 +195,30 @@ impl S3Service {
         log(&head, progress.operation, reply.status(), took);
         in_flight.answer(progress.operation, reply.status(), took);
         reply
+    }
+
+    /// Names the operation of an S3 request that was refused before it was parsed, and the bucket that a `NoSuchBucket` is
+    /// about (s3-rules 43).
+    fn attribute(&self, parts: &Parts, error: S3Error, progress: &mut Progress) -> S3Error {
+        let head = RequestHead::new(&parts.method, &parts.uri, &parts.headers);
+        if progress.operation == UNKNOWN
+            && matches!(self.destination(parts), Destination::S3 | Destination::Form)
+            && MinioRequest::of(&head, &self.hosting).is_none()
+            && let Some(Intent { operation, bucket }) = Intent::of(&head, &self.hosting)
+        {
+            progress.operation = operation;
+            request_trace::understood(operation, bucket.as_ref());
+        }
+        // A bucket that vanishes during a copy may be the source.
+        if error.code == ErrorCode::NoSuchBucket
+            && error.extra("BucketName").is_none()
+            && !matches!(progress.operation, "CopyObject" | "UploadPartCopy")
+            && !is_control(&head)
+            && let Some(bucket) = self.bucket_of(&head)
+        {
+            return error.with_extra("BucketName", bucket.as_str());
+        }
+        error
     }
 
     /// Turns away who speaks plainly where they must not, or asks for too much.

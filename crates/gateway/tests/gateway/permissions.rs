@@ -6,9 +6,9 @@ use super::support::client::RequestBuilder;
 use super::support::people::{account, call, put_policy, user};
 use super::support::{Keys, Reply, World};
 use esker_s3::request::operation::{
-    AccountBlock, BatchCall, BatchJobs, BlockAction, BucketSnapshots, ConfigurationOperation as Op,
-    FeedReaders, LockAction, ObjectLock, ReaderAction, ResourceTags, SnapshotAction as Snap, TagsChange,
-    UndoAction, UndoJobs,
+    AccountBlock, AnnotationAction, BatchCall, BatchJobs, BlockAction, BucketSnapshots,
+    ConfigurationOperation as Op, FeedReaders, LockAction, ObjectAnnotations, ObjectLock, ReaderAction,
+    ResourceTags, SnapshotAction as Snap, TagsChange, UndoAction, UndoJobs,
 };
 use esker_s3::request::{Caller, Hosting, Operation, Request, RequestHead};
 use esker_types::FormatLevel;
@@ -86,7 +86,12 @@ operations! {
     Operation::PostObject(_) => "POST /bucket content-type:multipart/form-data;boundary=line" Nobody,
     Operation::CopyObject(_) => "PUT /bucket/copy x-amz-copy-source:/bucket/key" Nobody,
     Operation::DeleteObject(_) => "DELETE /bucket/key" Nobody,
-    Operation::ListObjectAnnotations(_) => "GET /bucket/key?annotation=" Nobody,
+    Operation::ObjectAnnotations(ObjectAnnotations { action: AnnotationAction::List, .. }) =>
+        "GET /bucket/key?annotation=" Nobody,
+    Operation::ObjectAnnotations(ObjectAnnotations { action: AnnotationAction::Get, .. }) =>
+        "GET /bucket/key?annotation=&annotationName=a" Nobody,
+    Operation::ObjectAnnotations(ObjectAnnotations { action: AnnotationAction::Delete, .. }) =>
+        "DELETE /bucket/key?annotation=&annotationName=a" Nobody,
     Operation::GetObjectTagging(_) => "GET /bucket/key?tagging=" Nobody,
     Operation::PutObjectTagging(_) => "PUT /bucket/key?tagging=" Nobody,
     Operation::DeleteObjectTagging(_) => "DELETE /bucket/key?tagging=" Nobody,
@@ -155,6 +160,10 @@ fn subresource(operation: Op) -> &'static str {
         Op::ListBucketInventoryConfigurations => "inventory",
         Op::GetBucketLifecycleConfiguration | Op::DeleteBucketLifecycle => "lifecycle",
         Op::GetBucketLogging | Op::PutBucketLogging => "logging",
+        Op::GetBucketMetadataConfiguration | Op::DeleteBucketMetadataConfiguration => "metadataConfiguration",
+        Op::GetBucketMetadataTableConfiguration | Op::DeleteBucketMetadataTableConfiguration => {
+            "metadataTable"
+        }
         Op::GetBucketMetricsConfiguration | Op::DeleteBucketMetricsConfiguration => "metrics&id=a",
         Op::ListBucketMetricsConfigurations => "metrics",
         Op::GetBucketNotificationConfiguration | Op::PutBucketNotificationConfiguration => "notification",

@@ -5,8 +5,8 @@ use super::is_read;
 use esker_access::{Action, Asked, Operation as Row};
 use esker_s3::request::Operation;
 use esker_s3::request::operation::{
-    BatchCall, BlockAction, ConfigurationOperation as Op, LockAction, ReaderAction, SnapshotAction,
-    TagsChange,
+    AnnotationAction, BatchCall, BlockAction, ConfigurationOperation as Op, LockAction, ReaderAction,
+    SnapshotAction, TagsChange,
 };
 use esker_types::Moment;
 use http::HeaderMap;
@@ -57,7 +57,11 @@ pub(super) fn row(operation: &Operation) -> Row {
             LockAction::PutLegalHold => Row::PutObjectLegalHold,
         },
         Operation::GetObjectAttributes(_) => Row::GetObjectAttributes,
-        Operation::ListObjectAnnotations(_) => Row::ListObjectAnnotations,
+        Operation::ObjectAnnotations(of) => match of.action {
+            AnnotationAction::List => Row::ListObjectAnnotations,
+            AnnotationAction::Get => Row::GetObjectAnnotation,
+            AnnotationAction::Delete => Row::DeleteObjectAnnotation,
+        },
         Operation::GetObjectAcl(_) => Row::GetObjectAcl,
         Operation::PutObjectAcl(_) => Row::PutObjectAcl,
         Operation::CreateMultipartUpload(_) => Row::CreateMultipartUpload,
@@ -161,6 +165,8 @@ pub(super) fn names_version(row: Row) -> bool {
             | Row::GetObjectRetention
             | Row::GetObjectLegalHold
             | Row::ListObjectAnnotations
+            | Row::GetObjectAnnotation
+            | Row::DeleteObjectAnnotation
             | Row::PutObjectAcl
             | Row::PutObjectTagging
             | Row::DeleteObjectTagging

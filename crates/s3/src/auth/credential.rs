@@ -113,7 +113,7 @@ impl Place {
             return Err(self.malformed(&what));
         };
         let is_date = date.len() == 8 && date.bytes().all(|b| b.is_ascii_digit());
-        if !is_date || access_key.is_empty() || region.is_empty() {
+        if !is_date || access_key.is_empty() {
             return Err(malformed());
         }
         let scope = CredentialScope { date: date.to_owned(), region: region.to_owned(), service };
@@ -127,10 +127,14 @@ impl Place {
         time: u64,
         regions: Regions<'_>,
     ) -> Result<(), S3Error> {
-        if !regions.accepts(&scope.region) {
+        // DuckDB and libcloud sign for an empty region unless they are given one.
+        if !scope.region.is_empty() && !regions.accepts(&scope.region) {
             // s3-rules 35: clients retry with the region that the error names.
             let expected = regions.own();
-            let what = format!("the region '{}' is wrong; expecting '{expected}'", scope.region);
+            let what = format!(
+                "the region '{}' is wrong; expecting '{expected}'. Set that in the client, or start the server with --any-region true.",
+                scope.region
+            );
             let error = self.malformed(&what).with_extra("Region", expected);
             // The reply to a HEAD has no body that could say it.
             return Err(match HeaderValue::try_from(expected) {

@@ -188,7 +188,6 @@ fn a_malformed_authorization_says_what_is_wrong() {
         "AKID/20130525/eu-west-1/s3/aws4_request",
         "AKID/20130524/eu-west-1/iam/aws4_request",
         "AKID/20130524/eu-west-1/s3/aws5_request",
-        "AKID/20130524//s3/aws4_request",
     ] {
         assert_eq!(credential(text).code(), AuthorizationHeaderMalformed, "{text}");
     }

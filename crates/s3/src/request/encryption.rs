@@ -105,8 +105,9 @@ impl Encryption {
                 Err(S3Error::invalid_argument(MODE, mode.unwrap_or_default(), message))
             }
             (Some("AES256"), None) => Ok(Encryption::Managed),
-            (Some("aws:kms:dsse" | "aws:fsx" | "aws:backup"), None) => {
-                Err(S3Error::new(ErrorCode::NotImplemented).with_extra("Header", MODE))
+            (Some(other @ ("aws:kms:dsse" | "aws:fsx" | "aws:backup")), None) => {
+                let message = format!("{MODE}: {other} is not implemented. Use AES256 or aws:kms.");
+                Err(S3Error::message(ErrorCode::NotImplemented, message).with_extra("Header", MODE))
             }
             (Some(other), None) => {
                 let message = "The encryption method specified is not supported. Use AES256 or aws:kms.";

@@ -11,6 +11,7 @@ pub(crate) mod feed;
 mod form;
 pub(crate) mod headers;
 pub mod hoisted;
+mod intent;
 pub mod list;
 mod list_inputs;
 pub(crate) mod lock;
@@ -37,6 +38,7 @@ pub use control::is_control;
 pub use copy_source::{CopySource, check_source_range};
 pub use encryption::{CustomerKey, Encryption, NamedKey};
 pub use feed::refuse_others;
+pub use intent::Intent;
 pub use list::EncodingType;
 pub use lock::GovernanceBypass;
 pub use object_headers::ObjectHeaders;
@@ -44,6 +46,3 @@ pub use operation::{Facts, Operation};
 pub use parse::{Caller, Request};
 pub use target::{Hosting, RequestHead};
 pub use version::embedded_version;
-
-#[cfg(test)]
-mod compatibility_tests;

@@ -8,9 +8,9 @@ use crate::request::headers::{header_single, header_text};
 use crate::request::lock::{GovernanceBypass, version_lock};
 use crate::request::object_headers::ObjectHeaders;
 use crate::request::operation::{
-    ChecksumMode, DeleteObject, DeleteObjectTagging, GetObject, GetObjectAcl, GetObjectTagging, HeadObject,
-    ListObjectAnnotations, LockAction, ObjectLock, PutObject, PutObjectAcl, PutObjectTagging, ReadObject,
-    Selection,
+    AnnotationAction, ChecksumMode, DeleteObject, DeleteObjectTagging, GetObject, GetObjectAcl,
+    GetObjectTagging, HeadObject, LockAction, ObjectAnnotations, ObjectLock, PutObject, PutObjectAcl,
+    PutObjectTagging, ReadObject, Selection,
 };
 use crate::request::parse::{Caller, HeadParts, mfa};
 use crate::request::query::Query;
@@ -134,12 +134,19 @@ pub(super) fn get_tagging(
     Ok(GetObjectTagging { bucket, key, version: version(query)? })
 }
 
-pub(super) fn list_annotations(
+pub(super) fn annotations(
+    method: &str,
     bucket: BucketName,
     key: ObjectKey,
     query: &Query,
-) -> Result<ListObjectAnnotations, S3Error> {
-    Ok(ListObjectAnnotations { bucket, key, version: version(query)? })
+) -> Result<ObjectAnnotations, S3Error> {
+    let action = match (method, query.has("annotationName")) {
+        ("GET", false) => AnnotationAction::List,
+        ("GET", true) => AnnotationAction::Get,
+        (_, true) => AnnotationAction::Delete,
+        (_, false) => return Err(super::undo::missing("annotationName")),
+    };
+    Ok(ObjectAnnotations { bucket, key, version: version(query)?, action })
 }
 
 pub(super) fn put_tagging(

@@ -210,7 +210,7 @@ fn on_object(
     let implemented: &[&str] = match *method {
         Method::GET => &["acl", "annotation", "attributes", "legal-hold", "retention", "tagging", "uploadId"],
         Method::PUT => &["acl", "legal-hold", "retention", "tagging", "uploadId"],
-        Method::DELETE => &["tagging", "uploadId"],
+        Method::DELETE => &["annotation", "tagging", "uploadId"],
         Method::POST => &["uploads", "uploadId"],
         _ => &[],
     };
@@ -234,11 +234,8 @@ fn on_object(
         ("DELETE", Some("tagging")) => {
             Operation::DeleteObjectTagging(object::delete_tagging(bucket, key, query)?)
         }
-        ("GET", Some("annotation")) if query.has("annotationName") => {
-            return Err(S3Error::not_implemented("GetObjectAnnotation"));
-        }
-        ("GET", Some("annotation")) => {
-            Operation::ListObjectAnnotations(object::list_annotations(bucket, key, query)?)
+        (method, Some("annotation")) => {
+            Operation::ObjectAnnotations(object::annotations(method, bucket, key, query)?)
         }
         ("GET", Some("attributes")) => Operation::GetObjectAttributes(attributes::get(bucket, key, parts)?),
         ("GET", Some("acl")) => Operation::GetObjectAcl(object::get_acl(bucket, key, query)?),

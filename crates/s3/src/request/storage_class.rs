@@ -24,6 +24,9 @@ pub(super) fn storage_class(headers: &HeaderMap) -> Result<Option<StorageClass>,
         true => "Archive storage classes are not supported: there is no archive tier and no RestoreObject",
         false => "The storage class you specified is not valid",
     };
-    let message = format!("{cause}. Use one of {}.", StorageClass::ALL.map(StorageClass::name).join(", "));
+    let message = format!(
+        "{cause}. Set x-amz-storage-class to one of {}.",
+        StorageClass::ALL.map(StorageClass::name).join(", ")
+    );
     Err(S3Error::message(ErrorCode::InvalidStorageClass, message).with_extra("StorageClassRequested", name))
 }

@@ -74,7 +74,7 @@ pub(super) fn refuse_unimplemented(
     let mut named = None;
     for name in query.names().filter(|name| KNOWN.contains(name)) {
         if !is_implemented(name) {
-            let error = S3Error::not_implemented(&format!("The sub-resource {name}"));
+            let error = S3Error::not_implemented(&format!("This operation on the sub-resource ?{name}"));
             return Err(error.with_extra("ResourceType", name));
         }
         if named.is_some_and(|other| other != name) {

@@ -68,18 +68,23 @@ impl Hosting {
         self.locate(head).map(|(resource, _)| resource)
     }
 
-    /// The same, and the moment if the bucket's name is one of a view.
-    pub(crate) fn locate(&self, head: &RequestHead<'_>) -> Result<(Resource, Option<Moment>), S3Error> {
+    /// The bucket's name and the raw key, both unchecked.
+    pub(super) fn split<'a>(&self, head: &RequestHead<'a>) -> Result<(String, &'a str), S3Error> {
         let path = head.path.strip_prefix('/').ok_or(ErrorCode::InvalidUri)?;
         // A host that is not ASCII is not in `head.host`. If it names a bucket, the path must not be taken to name another.
         let garbled = head.headers.get(header::HOST).filter(|host| host.to_str().is_err()).map(latin1);
-        let (bucket, key) = match self.bucket_of(garbled.as_deref().unwrap_or(head.host)) {
+        Ok(match self.bucket_of(garbled.as_deref().unwrap_or(head.host)) {
             Some(bucket) => (bucket, path),
             None => {
                 let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
                 (decode(bucket, Plus::Literal).map_err(|_| ErrorCode::InvalidUri)?, key)
             }
-        };
+        })
+    }
+
+    /// As [`Hosting::resolve`], with the moment if the bucket's name is one of a view.
+    pub(crate) fn locate(&self, head: &RequestHead<'_>) -> Result<(Resource, Option<Moment>), S3Error> {
+        let (bucket, key) = self.split(head)?;
         if bucket.is_empty() {
             return if key.is_empty() {
                 Ok((Resource::Service, None))

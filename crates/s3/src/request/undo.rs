@@ -37,7 +37,7 @@ pub(super) fn parse(
             // Released commands send an empty prefix.
             "esker-history" if query.get("prefix") == Some("") => &["days", "rules", "prefix"],
             "esker-history" => &["days", "rules"],
-            _ => return Err(ErrorCode::NotImplemented.into()),
+            _ => return Err(S3Error::not_implemented(&format!("POST ?{name}"))),
         };
         refuse_others(query, &[&[name], parameters].concat())?;
     }
@@ -91,7 +91,7 @@ pub(super) fn parse(
             days: number(query, "days", &(1..=3_650))?,
             is_lifecycle_paused: either(query, "rules", ["paused", "running"])?,
         }),
-        _ => return Err(ErrorCode::NotImplemented.into()),
+        _ => return Err(S3Error::not_implemented(&format!("{method} ?{name}"))),
     })
 }
 

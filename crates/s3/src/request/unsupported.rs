@@ -9,14 +9,14 @@ use http::HeaderMap;
 /// Refused on what creates an object, by prefix.
 const ON_WRITES: [&str; 3] = [
     // lock-lifecycle 16: without it the version would not be protected.
-    "x-amz-object-lock-event-hold",
+    "x-amz-object-lock-event-hold-",
     "x-amz-write-offset-bytes",
     // RFC 9110 14.5: a server that takes no partial PUT must not store the part as the whole.
     "content-range",
 ];
 /// Values that ask for what is the case anyway; any other value is refused.
-const ON_WRITES_WITH_VALUE: [(&str, &[&str]); 1] =
-    [("x-amz-object-annotation-directive", &["COPY", "EXCLUDE"])];
+const ON_WRITES_WITH_VALUE: [(&str, &[&str]); 2] =
+    [("x-amz-object-annotation-directive", &["COPY", "EXCLUDE"]), ("x-amz-object-lock-event-hold", &["OFF"])];
 /// The same for CreateBucket.
 const ON_CREATE_BUCKET: [(&str, &[&str]); 1] = [("x-amz-bucket-namespace", &["global"])];
 const DATES: [&str; 2] = ["if-modified-since", "if-unmodified-since"];
@@ -48,6 +48,7 @@ pub(super) fn refuse(operation: &Operation, headers: &HeaderMap) -> Result<(), S
         }
         Operation::CompleteMultipartUpload(_) => refuse_names(headers, &DATES),
         Operation::AbortMultipartUpload(_) => refuse_names(headers, &["x-amz-if-match-initiated-time"]),
+        Operation::ObjectAnnotations(_) => refuse_names(headers, &["x-amz-object-if-match"]),
         Operation::DeleteObject(_) => {
             refuse_names(headers, &DATES)?;
             refuse_names(
@@ -94,7 +95,8 @@ fn refuse_values(headers: &HeaderMap, accepted: &[(&str, &[&str])]) -> Result<()
         if value.is_empty() || values.iter().any(|accepted| accepted.eq_ignore_ascii_case(&value)) {
             continue;
         }
-        return Err(not_implemented(name));
+        let what = format!("A value of the header {name} other than {}", values.join(" or "));
+        return Err(S3Error::not_implemented(&what).with_extra("Header", *name));
     }
     Ok(())
 }

@@ -19,7 +19,8 @@ pub(super) use lifecycle::put as put_bucket_lifecycle;
 pub(super) use resource_tags::run as resource_tags;
 
 use super::OpContext;
-use crate::reply::{Reply, empty, xml};
+use crate::reply::{Reply, ReplyExt as _, empty, xml};
+use esker_client::website;
 use esker_index::command::PutBucketLock;
 use esker_objects::bucket_settings::BucketSetting;
 use esker_objects::replication::Replication;
@@ -34,7 +35,7 @@ use esker_s3::xml::fixed::{self, Fixed};
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::FormatLevel;
-use hyper::http::StatusCode;
+use hyper::http::{HeaderName, StatusCode};
 
 pub(super) async fn run(
     cx: OpContext<'_>,
@@ -74,7 +75,7 @@ pub(super) async fn run(
             Ok(empty(StatusCode::OK))
         }
         Op::GetBucketWebsite => match cx.core.bucket_setting::<WebsiteConfiguration>(bucket).await? {
-            Some(website) => Ok(xml(website.to_xml())),
+            Some(website) => Ok(with_website_address(xml(website.to_xml()), cx, bucket)),
             None => Err(absent(ErrorCode::NoSuchWebsiteConfiguration, bucket)),
         },
         Op::PutBucketWebsite => {
@@ -138,11 +139,28 @@ pub(super) async fn run(
         | Op::GetBucketIntelligentTieringConfiguration
         | Op::GetBucketInventoryConfiguration
         | Op::GetBucketMetricsConfiguration => Err(absent(ErrorCode::NoSuchConfiguration, bucket)),
+        Op::GetBucketMetadataConfiguration | Op::GetBucketMetadataTableConfiguration => {
+            Err(absent(ErrorCode::MetadataConfigurationNotFound, bucket))
+        }
         Op::DeleteBucketAnalyticsConfiguration
+        | Op::DeleteBucketMetadataConfiguration
+        | Op::DeleteBucketMetadataTableConfiguration
         | Op::DeleteBucketIntelligentTieringConfiguration
         | Op::DeleteBucketInventoryConfiguration
         | Op::DeleteBucketMetricsConfiguration => Ok(empty(StatusCode::NO_CONTENT)),
     }
+}
+
+/// Says where a website is served, which clients of Amazon derive from the region.
+fn with_website_address(reply: Reply, cx: OpContext<'_>, bucket: &BucketRef) -> Reply {
+    let settings = &cx.core.settings;
+    let (domain, port) = (settings.website_domains.first().map(String::as_str), settings.website_port);
+    let scheme = if settings.tls.is_some() { "https" } else { "http" };
+    let address = match (website::host(bucket.as_str(), domain, port), port) {
+        (Some(host), Some(port)) => format!("{scheme}://{host}:{port}"),
+        (host, _) => host.unwrap_or_else(|| website::NOT_SERVED.to_owned()),
+    };
+    reply.with(HeaderName::from_static(website::ADDRESS_HEADER), address)
 }
 
 /// The error for a configuration that the bucket has not.

@@ -94,6 +94,10 @@ macro_rules! with_configuration_operations {
             DeleteBucketLifecycle DELETE "lifecycle" Only None;
             GetBucketLogging GET "logging" Only None;
             PutBucketLogging PUT "logging" Only PLAIN;
+            GetBucketMetadataConfiguration GET "metadataConfiguration" Only None;
+            DeleteBucketMetadataConfiguration DELETE "metadataConfiguration" Only None;
+            GetBucketMetadataTableConfiguration GET "metadataTable" Only None;
+            DeleteBucketMetadataTableConfiguration DELETE "metadataTable" Only None;
             GetBucketMetricsConfiguration GET "metrics" Named None;
             ListBucketMetricsConfigurations GET "metrics" Every None;
             DeleteBucketMetricsConfiguration DELETE "metrics" Named None;

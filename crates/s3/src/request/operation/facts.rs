@@ -1,6 +1,6 @@
 //! The table of operations: what access control, audit and metrics need to know of one that they do not carry out.
 
-use super::{BlockAction, LockAction, Operation, TagsChange};
+use super::{AnnotationAction, BlockAction, LockAction, Operation, TagsChange};
 use crate::body::BodyKind;
 use crate::request::copy_source::CopySource;
 use esker_types::{BucketName, ObjectKey, VersionId};
@@ -81,8 +81,13 @@ impl Operation {
             Operation::PostObject(op) => bucket("PostObject", &op.bucket, Some(Object)),
             Operation::CopyObject(op) => copy("CopyObject", &op.bucket, &op.key, &op.source),
             Operation::DeleteObject(op) => version("DeleteObject", &op.bucket, &op.key, op.version.as_ref()),
-            Operation::ListObjectAnnotations(op) => {
-                version("ListObjectAnnotations", &op.bucket, &op.key, op.version.as_ref())
+            Operation::ObjectAnnotations(op) => {
+                let name = match op.action {
+                    AnnotationAction::List => "ListObjectAnnotations",
+                    AnnotationAction::Get => "GetObjectAnnotation",
+                    AnnotationAction::Delete => "DeleteObjectAnnotation",
+                };
+                version(name, &op.bucket, &op.key, op.version.as_ref())
             }
             Operation::GetObjectTagging(op) => {
                 version("GetObjectTagging", &op.bucket, &op.key, op.version.as_ref())

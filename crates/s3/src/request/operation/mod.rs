@@ -62,7 +62,7 @@ pub enum Operation {
     CopyObject(CopyObject),
     DeleteObject(DeleteObject),
     GetObjectTagging(GetObjectTagging),
-    ListObjectAnnotations(ListObjectAnnotations),
+    ObjectAnnotations(ObjectAnnotations),
     PutObjectTagging(PutObjectTagging),
     DeleteObjectTagging(DeleteObjectTagging),
     ObjectLock(ObjectLock),

@@ -184,9 +184,22 @@ pub struct GetObjectTagging {
     pub version: Option<VersionId>,
 }
 
-/// `GET /bucket/key?annotation`
+/// What is done with a version's annotations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AnnotationAction {
+    /// GET without `annotationName`
+    List,
+    /// GET with it
+    Get,
+    /// DELETE
+    Delete,
+}
+
+/// `/bucket/key?annotation`
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListObjectAnnotations {
+pub struct ObjectAnnotations {
+    /// What is done.
+    pub action: AnnotationAction,
     /// The bucket.
     pub bucket: BucketName,
     /// The key.

@@ -36,7 +36,7 @@ pub fn create_bucket_configuration<'r>(
     }
     let message = format!(
         "The {location} location constraint is incompatible for the region specific endpoint this request was \
-         sent to."
+         sent to. Leave LocationConstraint out, or start the server with --any-region true."
     );
     Err(S3Error::message(ErrorCode::IllegalLocationConstraint, message)
         .with_extra("LocationConstraint", location))

@@ -89,9 +89,9 @@ fn entry(object: &Element) -> Result<DeleteEntry, S3Error> {
     let version = object.child_text("VersionId")?.map(|id| id.trim().to_owned());
     let etag = object.child_text("ETag")?;
     // S3 has these two for directory buckets only.
-    let unknown_condition = object.child("LastModifiedTime")?.is_some() || object.child("Size")?.is_some();
-    let target = if unknown_condition {
-        Err(ErrorCode::NotImplemented.into())
+    let unknown_condition = object.child("LastModifiedTime")?.or(object.child("Size")?);
+    let target = if let Some(condition) = unknown_condition {
+        Err(S3Error::not_implemented(&format!("The condition {}", condition.name)))
     } else {
         target(&key, version.as_deref(), etag)
     };

@@ -31,7 +31,13 @@ pub fn bucket_encryption(body: &[u8]) -> Result<BucketEncryption, S3Error> {
 fn default(element: &Element) -> Result<DefaultEncryption, S3Error> {
     element.only(&["SSEAlgorithm", "KMSMasterKeyID"])?;
     let key = element.child_text("KMSMasterKeyID")?.map(str::trim).filter(|key| !key.is_empty());
-    match element.required("SSEAlgorithm")?.one_of(&["AES256", "aws:kms", "aws:kms:dsse"])? {
+    match element.required("SSEAlgorithm")?.one_of(&[
+        "AES256",
+        "aws:kms",
+        "aws:kms:dsse",
+        "aws:fsx",
+        "aws:backup",
+    ])? {
         "aws:kms" => Ok(DefaultEncryption::Named(key.map(str::to_owned))),
         "AES256" => match key {
             None => Ok(DefaultEncryption::Managed),
@@ -41,7 +47,7 @@ fn default(element: &Element) -> Result<DefaultEncryption, S3Error> {
                 Err(S3Error::invalid_argument("KMSMasterKeyID", key, message))
             }
         },
-        other => Err(S3Error::not_implemented(other)),
+        other => Err(S3Error::not_implemented(&format!("The SSEAlgorithm {other}"))),
     }
 }
 

@@ -39,7 +39,7 @@ pub fn object_lock_configuration(body: &[u8]) -> Result<BucketLock, S3Error> {
 /// `MalformedXML`; `NotImplemented` for event holds.
 pub fn retention(body: &[u8]) -> Result<Option<Retention>, S3Error> {
     let root = parse(body, "Retention")?;
-    root.only(&["Mode", "RetainUntilDate"])?;
+    root.only(&["Mode", "RetainUntilDate", "EventHold"])?;
     if root.children.is_empty() {
         return Ok(None);
     }
@@ -70,7 +70,10 @@ fn parse(body: &[u8], root: &str) -> Result<Element, S3Error> {
 
 /// lock-lifecycle 16: a version that is held until an event must not be taken for one that is not.
 fn refuse_event_holds(element: &Element) -> Result<(), S3Error> {
-    match element.children.iter().find(|child| child.name.contains("EventHold")) {
+    let is_off = |child: &Element| {
+        child.name == "EventHold" && child.children.is_empty() && child.text.trim() == "OFF"
+    };
+    match element.children.iter().find(|child| child.name.contains("EventHold") && !is_off(child)) {
         Some(child) => Err(S3Error::not_implemented(&child.name)),
         None => Ok(()),
     }
@@ -125,7 +128,12 @@ mod tests {
         let given = Retention { mode: RetentionMode::Compliance, until };
         assert_eq!(retention(write::retention(given).as_bytes()), Ok(Some(given)));
         assert_eq!(retention(b"<Retention/>"), Ok(None));
-        for half in ["<Mode>COMPLIANCE</Mode>", "<RetainUntilDate>2030-01-02T03:04:05Z</RetainUntilDate>"] {
+        // Releasing an event hold must not remove the retention.
+        for half in [
+            "<EventHold>OFF</EventHold>",
+            "<Mode>COMPLIANCE</Mode>",
+            "<RetainUntilDate>2030-01-02T03:04:05Z</RetainUntilDate>",
+        ] {
             let code =
                 retention(format!("<Retention>{half}</Retention>").as_bytes()).map_err(|error| error.code);
             assert_eq!(code, Err(ErrorCode::MalformedXml), "{half}");
