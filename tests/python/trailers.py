@@ -2,6 +2,9 @@
 
 # s3-rules 6, 10, 11, 34; lock-lifecycle 12
 
+import contextlib
+import socket
+import ssl
 import sys
 
 import boto3
@@ -59,4 +62,12 @@ fails("InvalidRequest", s3.get_object, **OBJECT)
 # With this header, botocore dates its signature there and sends no x-amz-date.
 s3.meta.events.register("before-sign.s3", lambda request, **_: request.headers.add_header("Date", "now"))
 s3.put_object(**OBJECT, Body=BODY)
+
+# pgBackRest sends an IP address as the server's name, which Python won't. The caller checks that the log does not warn of it.
+hello, address = ssl.MemoryBIO(), s3.meta.endpoint_url.removeprefix("https://").split(":")
+with contextlib.suppress(ssl.SSLWantReadError):
+    ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="localhost").do_handshake()
+with socket.create_connection((address[0], int(address[1])), timeout=30) as connection:
+    connection.sendall(hello.read().replace(b"localhost", b"127.0.0.1"))
+    assert connection.recv(1) == b"\x16", "the handshake goes on"
 print("ok")

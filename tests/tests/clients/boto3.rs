@@ -33,6 +33,7 @@ fn boto3_sends_trailers_and_encrypts_over_https() {
     );
     passes_on(&server, "trailers.py");
     passes_on(&server, "encryption.py");
+    assert!(!server.logs().contains("Illegal SNI"), "{}", server.logs());
 }
 
 #[test]

@@ -34,8 +34,10 @@ pub(super) fn filter(given: Option<&str>) -> Result<String, SettingsError> {
 
 fn of_level(level: LevelFilter) -> String {
     let libraries = LIBRARIES.map(|(name, most)| format!("{name}={}", level.min(most)));
+    // rustls warns of each oddity in a client's handshake, such as an IP address for a name.
+    let tls = if level < LevelFilter::DEBUG { level.min(LevelFilter::ERROR) } else { LevelFilter::WARN };
     // The names of all crates of Esker begin so.
-    format!("{},{},esker={level}", level.min(LevelFilter::INFO), libraries.join(","))
+    format!("{},{},rustls={tls},esker={level}", level.min(LevelFilter::INFO), libraries.join(","))
 }
 
 /// A single word that is no level is a filter only if it names something of Esker: taken for the name of a program's part,
@@ -54,12 +56,24 @@ mod tests {
 
     #[test]
     fn a_level_is_one_of_esker() {
-        assert_eq!(of("warning"), "warn,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,esker=warn");
+        assert_eq!(
+            of("warning"),
+            "warn,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,rustls=error,esker=warn"
+        );
         assert_eq!((of("WARN"), of("2")), (of("warning"), of("warning")));
-        assert_eq!(of("info"), "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,esker=info");
+        assert_eq!(
+            of("info"),
+            "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,rustls=error,esker=info"
+        );
         assert_eq!((filter(None).ok(), of("")), (Some(of("info")), of("info")));
-        assert_eq!(of("trace"), "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,esker=trace");
-        assert_eq!(of("error"), "error,openraft=error,fjall=error,lsm_tree=error,sled=error,esker=error");
+        assert_eq!(
+            of("trace"),
+            "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,rustls=warn,esker=trace"
+        );
+        assert_eq!(
+            of("error"),
+            "error,openraft=error,fjall=error,lsm_tree=error,sled=error,rustls=error,esker=error"
+        );
     }
 
     #[test]
