@@ -442,6 +442,46 @@ async fn the_only_index_disk_is_recovered_in_place_while_it_knows_where_the_data
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long, like the other recovery of an index disk"]
+async fn an_index_that_has_lost_stripes_is_not_recovered_in_place() {
+    let mut cluster = server(4, 1);
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    cluster.await_status(0, "no placement group moves", PATIENCE, |status| {
+        if ["moving", "to_move"].map(|it| status.data(it)) == [Some(0); 2] {
+            Ok(())
+        } else {
+            Err(status.to_string())
+        }
+    });
+    stop(&mut cluster);
+    let index_disk = cluster.node(0).disk(5);
+    let old_rows = index_disk.with_extension("rows");
+    run(Command::new("cp").arg("-a").args([&index_disk.join("kv"), &old_rows])).success();
+    start(&mut cluster);
+    write(&bucket).await;
+    cluster.run_erasure(0);
+    cluster.await_status(0, "only the replicas count as short", PATIENCE, |status| {
+        let nodes = status.value()["nodes"].as_array().into_iter().flatten();
+        let short: u64 = nodes.filter_map(|node| node["disk"]["short_bytes"].as_u64()).sum();
+        if short == 3 * 8 * 40_000 { Ok(()) } else { Err(status.to_string()) }
+    });
+    stop(&mut cluster);
+
+    // The old rows know all placements, but no stripe.
+    ["kv", "wal"].into_iter().for_each(|lost| fs::remove_dir_all(index_disk.join(lost)).expect("it is ours"));
+    fs::rename(old_rows, index_disk.join("kv")).expect("its place is empty");
+    let recover = || run(&mut cluster.node(0).command(&["recover", "--accept-data-loss"]));
+    let refusal = recover().failure();
+    assert!(refusal.contains("esker salvage"), "{refusal}");
+    // The shards were the only obstacle.
+    for segment in (1..=4).flat_map(|disk| files(&cluster.node(0).disk(disk).join("segments")).into_keys()) {
+        fs::remove_file(segment).expect("it is ours");
+    }
+    fs::remove_dir_all(index_disk.join("blob-indexes")).expect("it is ours");
+    recover().success();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "only with --long: other tests salvage single disks"]
 async fn a_whole_server_is_salvaged_with_its_index_with_a_corrupt_one_and_without_any() {
     let mut old = server(4, 1);

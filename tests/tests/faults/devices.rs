@@ -2,8 +2,9 @@
 
 use crate::mounts::{Bound, Image};
 use e2e::cluster::{Cluster, Options, PATIENCE};
-use e2e::program::run;
-use e2e::server::scratch_dir;
+use e2e::program::{esker_aws, run};
+use e2e::server::{Server, scratch_dir};
+use e2e::small_disk::SmallDisk;
 use std::path::Path;
 
 fn server(root: &Path) -> Cluster {
@@ -88,4 +89,36 @@ fn neither_a_bound_mount_point_nor_a_part_of_another_disk_replaces_a_separate_di
     assert_eq!(replace(&cluster), [&first, &second, &new].map(Image::device));
     assert!(!cluster.node(0).logs().contains("share a device"));
     stop(&mut cluster);
+}
+
+#[test]
+fn a_restore_writes_nothing_while_one_of_its_disks_is_not_mounted() {
+    let (root, backup, old) = (scratch_dir(), scratch_dir(), Server::start());
+    let repository = backup.path().to_string_lossy();
+    esker_aws(&old, &["backup", &repository]).success();
+    let cluster = server(root.path());
+    let node = cluster.node(0);
+    let _mounted = [1, 2].map(|disk| SmallDisk::at(&node.disk(disk)));
+    std::fs::create_dir_all(node.disk(3)).expect("it is ours");
+    let restore = || run(&mut node.command(&["restore", &repository, "--without-identity-key"]));
+    let told = restore().failure();
+    assert!(told.contains("d3 can't be used: no disk seems to be mounted there"), "{told}");
+    assert!((1..=3).all(|disk| node.disk(disk).read_dir().expect("it is there").next().is_none()));
+    let _third = SmallDisk::at(&node.disk(3));
+    restore().success();
+}
+
+#[test]
+fn only_the_servers_that_share_a_file_system_divide_its_free_space() {
+    let root = scratch_dir();
+    let _own = SmallDisk::of_node(root.path(), 0);
+    let cluster = Cluster::start(Options::nodes(3).data(root.path().to_owned()));
+    cluster.await_status(0, "two nodes share their space", PATIENCE, |status| {
+        let sharers = [0, 1, 2].map(|at| {
+            let mut nodes = status.value()["nodes"].as_array()?.iter();
+            nodes.find(|it| it["address"] == cluster.node(at).cluster_address())?["disk"]["other_sharers"]
+                .as_u64()
+        });
+        if sharers == [0, 1, 1].map(Some) { Ok(()) } else { Err(status.to_string()) }
+    });
 }

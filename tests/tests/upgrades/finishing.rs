@@ -1,10 +1,14 @@
 //! The end of an upgrade: what it waits for, and that the way back is open before it and shut after it.
 
 use crate::data::options;
-use e2e::cluster::{Cluster, Options as Nodes};
+use e2e::bucket::{Bucket, State};
+use e2e::cluster::{Cluster, Options as Nodes, PATIENCE};
+use e2e::payload;
+use e2e::program::run;
 use e2e::released::{self, RELEASES, Release};
 use e2e::report::by_length;
-use e2e::server::{Options, Server};
+use e2e::server::{Options, Server, binary};
+use e2e::wait::eventually;
 use esker_types::FormatLevel;
 use std::path::Path;
 
@@ -48,6 +52,37 @@ fn upgrade_alone(release: Release) {
     }
     let again = run(options(release)).expect("it opens the directory");
     assert!(!again.contains("the upgrade is"), "it says so once: {again}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_with_several_disks_can_go_back_while_its_upgrade_is_held() {
+    let Some(old) = Release::numbered("0.5.0").binary() else { return };
+    let mut cluster = Cluster::stopped_alone(Nodes::nodes(0).node_per_disk(4).binary(&old));
+    cluster.node_mut(0).start();
+    cluster.await_healthy();
+    let (new, bucket) = (binary(), Bucket::create(cluster.node(0), State::Enabled).await);
+    let marked = |cluster: &Cluster| (1..=4).filter(|disk| is_marked(&cluster.node(0).disk(*disk))).count();
+    let mut versions = Vec::new();
+    for (next, args) in [(&new, &["--hold-upgrade"][..]), (&old, &[]), (&new, &[])] {
+        for size in [1_000, 40_000, 600_000] {
+            let body = payload::bytes(versions.len() as u64, size);
+            versions.push((bucket.put_id("key", &body).await, body));
+        }
+        assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
+        assert_eq!(marked(&cluster), 0);
+        cluster.node_mut(0).set_binary(next);
+        cluster.node_mut(0).start_with(args);
+        cluster.await_healthy();
+        for (id, body) in &versions {
+            assert!(bucket.get_version("key", id).await.as_ref() == Some(body), "version {id}");
+        }
+    }
+    let finished = || if marked(&cluster) == 4 { Ok(()) } else { Err(cluster.node(0).logs()) };
+    eventually("all disks are marked", PATIENCE, finished).unwrap_or_else(|why| panic!("{why}"));
+    cluster.node_mut(0).kill9();
+    cluster.node_mut(0).set_binary(&old);
+    let refused = run(&mut cluster.node(0).command(&["server"])).failure();
+    assert!(refused.contains(TOO_OLD), "{refused}");
 }
 
 #[test]
