@@ -97,6 +97,21 @@ def strangers_get_only_the_public_present(bad: str) -> None:
     assert b"Home" not in visit("/", at=CONSOLE).data
 
 
+def redirects_hold_on_every_way_to_an_object() -> None:
+    etag = visit("/404.html").headers["etag"]
+    missing = visit("/nothing", if_none_match=etag)
+    assert (missing.status, missing.headers["etag"]) == (404, etag)
+    assert "etag" not in visit("/", if_match='"other"').headers
+    etag = s3.put_object(Bucket="blog", Key="moved/index.html", WebsiteRedirectLocation="/docs/")["ETag"]
+    s3.put_object(Bucket="blog", Key="404.html", WebsiteRedirectLocation="/docs/")
+    for headers in ({}, {"if_none_match": etag}, {"if_match": '"other"'}, {"range": "bytes=5-"}):
+        for path in ("/moved/index.html", "/moved/", "/nothing", "/private/salaries.html"):
+            for method in ("GET", "HEAD"):
+                assert redirect(path, method=method, **headers) == (301, "/docs/"), (method, path, headers)
+    # A download that is resumed must not go on with another page.
+    assert (visit("/", range="bytes=9999-").status, visit("/", if_match='"other"').status) == (416, 412)
+
+
 def redirects() -> None:
     fails("InvalidRedirectLocation", s3.put_object, Bucket="blog", Key="old", WebsiteRedirectLocation="docs/")
     s3.put_object(Bucket="blog", Key="old", Body="old", WebsiteRedirectLocation="/docs/")
@@ -144,5 +159,6 @@ with Browser(CONSOLE) as chromium:
     bad_version = shows_and_rolls_back(chromium)
 strangers_get_only_the_public_present(bad_version)
 a_bucket_named_like_a_host_takes_only_the_port_of_websites()
+redirects_hold_on_every_way_to_an_object()
 redirects()
 print("ok")

@@ -16,7 +16,7 @@ use esker_s3::times::format_iso8601;
 use esker_s3::xml::results::ReportedClass;
 use esker_s3::xml::write::{legal_hold_name, mode_name};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{ByteRange, RangeSpec, StorageClass};
+use esker_types::{ByteRange, RangeSpec, StorageClass, WEBSITE_REDIRECT};
 use hyper::http::{HeaderName, HeaderValue, StatusCode, header};
 
 const STORAGE_CLASS: HeaderName = HeaderName::from_static("x-amz-storage-class");
@@ -102,9 +102,9 @@ fn plan(cx: OpContext<'_>, read: &ReadObject, object: &FoundObject) -> Result<Re
         ReadVerdict::Failed(condition) => return Err(S3Error::precondition_failed(condition)),
         ReadVerdict::NotModified => {
             let mut reply = identified(StatusCode::NOT_MODIFIED, object);
-            // RFC 9110 section 15.4.5: what a cache would update.
+            // RFC 9110 section 15.4.5: what a cache would update. A website must also learn of a redirect.
             let updated = |(name, _): &(HeaderName, HeaderValue)| {
-                [header::CACHE_CONTROL, header::EXPIRES].contains(name)
+                [header::CACHE_CONTROL, header::EXPIRES].contains(name) || name.as_str() == WEBSITE_REDIRECT
             };
             reply.headers_mut().extend(stored_headers(object).into_iter().filter(updated));
             return Ok(ReadPlan { reply, range: None });

@@ -124,13 +124,8 @@ impl Reader<'_> {
             return redirect(&to);
         }
         let method = &self.arrival.head.method;
-        let error = match self.read(method, &site.object(visit.key), &OF_OBJECT).await {
-            Ok(reply) => {
-                let Some(location) = reply.headers().get(WEBSITE_REDIRECT) else { return Ok(reply) };
-                let mut moved = empty(StatusCode::MOVED_PERMANENTLY);
-                moved.headers_mut().insert(header::LOCATION, location.clone());
-                return Ok(moved);
-            }
+        let error = match self.page(method, &site.object(visit.key)).await {
+            Ok(reply) => return Ok(reply),
             Err(error) => error,
         };
         let is_unserved = matches!(error.status(), StatusCode::FORBIDDEN | StatusCode::NOT_FOUND);
@@ -148,13 +143,34 @@ impl Reader<'_> {
         if let Some(key) = site.error.as_ref().filter(|_| error.status().is_client_error())
             && let Ok(mut page) = self.read(method, key, &[]).await
         {
-            // They describe the error document, and not what was asked for.
-            for name in [header::ETAG, header::LAST_MODIFIED, header::ACCEPT_RANGES] {
+            // After a 412 or 416, a client that resumes a download would take the redirect or the ETag for its object's.
+            if let Some(moved) = redirect_of(&page) {
+                return if is_unserved { Ok(moved) } else { Err(error) };
+            }
+            if !is_unserved {
+                page.headers_mut().remove(header::ETAG);
+            }
+            // They would invite caches to keep the error, and clients to ask for parts of it.
+            for name in [header::LAST_MODIFIED, header::ACCEPT_RANGES] {
                 page.headers_mut().remove(name);
             }
             return Ok(with_error(page, &error));
         }
         Err(error)
+    }
+
+    /// The object that the visitor asked for, or its redirect, which overrides conditions and ranges (RFC 9110, 13.2.1 and 14.2).
+    async fn page(&mut self, method: &Method, key: &str) -> Result<Reply, S3Error> {
+        let error = match self.read(method, key, &OF_OBJECT).await {
+            Ok(reply) => return Ok(redirect_of(&reply).unwrap_or(reply)),
+            Err(error) => error,
+        };
+        if !matches!(error.status(), StatusCode::PRECONDITION_FAILED | StatusCode::RANGE_NOT_SATISFIABLE) {
+            return Err(error);
+        }
+        // An error lacks the object's headers.
+        let object = self.read(&Method::HEAD, key, &[]).await?;
+        redirect_of(&object).ok_or(error)
     }
 
     /// Reads an object's current version as anybody could, with these of the visitor's headers.
@@ -185,6 +201,14 @@ impl Reader<'_> {
             _ => error,
         })
     }
+}
+
+/// The redirect that an object stands for, if any.
+fn redirect_of(object: &Reply) -> Option<Reply> {
+    let location = object.headers().get(WEBSITE_REDIRECT)?.clone();
+    let mut moved = empty(StatusCode::MOVED_PERMANENTLY);
+    moved.headers_mut().insert(header::LOCATION, location);
+    Some(moved)
 }
 
 fn redirect(to: &Redirect) -> Result<Reply, S3Error> {
