@@ -2,12 +2,16 @@
 
 import gzip
 import io
+import random
 import re
+import struct
 import sys
 import tempfile
 import time
 import zipfile
+import zlib
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import boto3
@@ -24,10 +28,36 @@ def stream(query: str) -> urllib3.BaseHTTPResponse:
     return root.pool.request("GET", f"{root.origin}/ui/zip?{query}&all", headers={"cookie": root.cookie}, preload_content=False)
 
 
+def read_in_order(rest: bytes) -> dict[str, bytes]:
+    """Reads an archive without its directory, as Java's ZipInputStream does: whatever is not an entry ends it."""
+    found = {}
+    while rest.startswith(b"PK\3\4"):
+        flags, method, name_length, extra_length = struct.unpack_from("<6xHH16xHH", rest)
+        name, rest, content = rest[30 : 30 + name_length].decode(), rest[30 + name_length + extra_length :], b""
+        # Whether checksum and sizes follow the data.
+        if flags & 8:
+            assert method == zipfile.ZIP_DEFLATED, name
+            inflater = zlib.decompressobj(-zlib.MAX_WBITS)
+            content, after = inflater.decompress(rest), inflater.unused_data
+            assert struct.unpack_from("<4xIII", after) == (zlib.crc32(content), len(rest) - len(after), len(content)), name
+            rest = after[16:]
+        found[name] = content
+    return found
+
+
 def contents(reply: urllib3.BaseHTTPResponse) -> dict[str, bytes]:
     assert reply.status == 200, reply.data
     with zipfile.ZipFile(io.BytesIO(reply.data)) as archive:
-        return {name: archive.read(name) for name in archive.namelist()}
+        found = {name: archive.read(name) for name in archive.namelist()}
+    assert read_in_order(reply.data) == found
+    return found
+
+
+def files_span_blocks() -> None:
+    files = {f"sizes/{size}": random.Random(size).randbytes(size) for size in (0, 65_535, 65_536, MIB + 1)}
+    for key, content in files.items():
+        s3.put_object(Bucket="files", Key=key, Body=content)
+    assert contents(root.get("/ui/zip?bucket=files&prefix=sizes/&all")) == files
 
 
 def no_key_leaves_the_folder() -> None:
@@ -75,6 +105,12 @@ def a_failure_midway_leaves_no_archive() -> None:
         assert received.tell() > 16 * MIB and not zipfile.is_zipfile(received)
     else:
         raise AssertionError("the reply ended as if it were complete")
+    # A failure can also come between two entries, or before the first.
+    cut = received.getvalue()
+    for data in (cut, cut[cut.rindex(b"PK\3\4") :]):
+        with suppress(zlib.error):
+            read_in_order(data)
+            raise AssertionError("a streaming reader takes it for complete")
 
 
 def downloads_keep_their_encoding() -> None:
@@ -128,6 +164,7 @@ def large_archives() -> None:
 create_versioned(s3, "files")
 root.sign_in()
 no_key_leaves_the_folder()
+files_span_blocks()
 what_is_missing_is_named()
 a_failure_midway_leaves_no_archive()
 downloads_keep_their_encoding()

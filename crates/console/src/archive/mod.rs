@@ -5,6 +5,7 @@
 //! **Architecture Invariant:** an archive that fails midway has no directory, and its reply is cut off. One that is known from the
 //! start to lack objects says so in its name, and lists them.
 
+mod blocks;
 mod names;
 mod plan;
 
@@ -12,14 +13,15 @@ use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::{CONCURRENCY, Store, for_each};
 use crate::transfer;
+use blocks::StoredBlocks;
 use bytes::Bytes;
 use esker_gateway::{ReadAborted, Reply, ReplyBody};
 use esker_types::Timestamp;
 use http_body_util::BodyExt as _;
 use hyper::{Method, StatusCode};
 use plan::{Item, Plan, Source};
-use rawzip::ZipArchiveWriter;
 use rawzip::time::UtcDateTime;
+use rawzip::{CompressionMethod, ZipArchiveWriter};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -38,6 +40,9 @@ const RETRY_PAUSES_MILLIS: [u64; 5] = [100, 500, 2000, 5000, 10_000];
 /// Programs look for the end of an archive in its last 64 KiB. In a failed one they must not find that of an archive inside, so
 /// zeros follow: several times what the HTTP server buffers, which it discards when a reply fails.
 const FAILURE_PADDING_PIECES: usize = 8;
+/// A streaming reader would take zeros between two entries for the archive's end. After this start of a deflated entry they are an
+/// invalid block, and inside an entry it is one itself.
+const FAILURE_MARK: &[u8] = b"PK\x03\x04\x14\x00\x08\x00\x08\x00";
 const MISSING: &str = "MISSING.txt";
 
 type Broken = Box<dyn std::error::Error + Send + Sync>;
@@ -63,7 +68,8 @@ pub(crate) async fn download(cx: &Context<'_>) -> Result<Reply> {
         }
         // Without a deadline: if the channel just ended, so would the reply, as if all were well. Closing the connection ends this.
         let padding = std::iter::repeat_n(Bytes::from(vec![0; PIECE_BYTES]), FAILURE_PADDING_PIECES);
-        for piece in padding.map(Ok).chain([Err(ReadAborted)]) {
+        let ending = std::iter::once(Bytes::from_static(FAILURE_MARK)).chain(padding);
+        for piece in ending.map(Ok).chain([Err(ReadAborted)]) {
             let _ = output.sender.send(piece).await;
         }
     };
@@ -125,14 +131,15 @@ async fn add_file(
     mut body: ReplyBody,
     output: &Output,
 ) -> std::result::Result<(), Broken> {
-    let (mut entry, config) =
-        archive.new_file(path).last_modified(zip_time(modified)).unix_permissions(0o100_644).start()?;
-    let mut data = config.wrap(&mut entry);
+    let file = archive.new_file(path).compression_method(CompressionMethod::DEFLATE);
+    let (mut entry, config) = file.last_modified(zip_time(modified)).unix_permissions(0o100_644).start()?;
+    let mut data = config.wrap(StoredBlocks(&mut entry));
     while let Some(frame) = body.frame().await {
         data.write_all(&frame?.into_data().unwrap_or_default())?;
         output.send_beyond(PIECE_BYTES).await?;
     }
-    let (_, descriptor) = data.finish()?;
+    let (blocks, descriptor) = data.finish()?;
+    blocks.finish()?;
     entry.finish(descriptor)?;
     Ok(())
 }
