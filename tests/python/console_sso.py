@@ -4,9 +4,8 @@ import base64
 import hashlib
 import json
 import os
-import re
 import secrets
-import subprocess
+import shutil
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl, urlencode, urlsplit
@@ -15,19 +14,24 @@ import boto3
 import urllib3
 
 from browser import Browser
-from common import CONFIG, policy_of
-from console_client import ROOT, Client
+from common import CONFIG, fails, policy_of
+from console_client import Client
 from identity_provider import Handler, Key, Provider, encode, thumbprint
+from peers import ROOT_KEYS, other_esker, own_port
 
 SECRET = "a secret+/="
 # What the provider says of whoever signs in next.
 person: dict[str, Any] = {}
+user_info: dict[str, Any] = {}
 codes: dict[str, dict[str, str]] = {}
 
 
 class SignIn(Handler):
     def do_GET(self) -> None:
         url = urlsplit(self.path)
+        if url.path == "/realm/userinfo":
+            assert self.headers["Authorization"] == "Bearer for-user-info"
+            return self.send_error(503) if "fails" in user_info else self.send_json({"sub": "anna"} | user_info)
         if url.path != "/realm/authorize":
             return super().do_GET() if url.path.startswith("/realm/") else self.send_error(404)
         asked, code = dict(parse_qsl(url.query)), secrets.token_urlsafe()
@@ -46,7 +50,10 @@ class SignIn(Handler):
         assert encode(hashlib.sha256(form["code_verifier"].encode()).digest()) == asked["code_challenge"]
         assert form["redirect_uri"] == asked["redirect_uri"]
         claims: dict[str, Any] = {"nonce": asked["nonce"]} | person
-        body = json.dumps({"id_token": self.server.token(**claims)}).encode()
+        self.send_json({"id_token": self.server.token(**claims), "access_token": "for-user-info"})
+
+    def send_json(self, document: dict[str, Any]) -> None:
+        body = json.dumps(document).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -55,6 +62,8 @@ class SignIn(Handler):
 
 def register(provider: Provider, endpoint: str) -> None:
     iam = boto3.client("iam", endpoint_url=endpoint)
+    for slip in (" ", "/.well-known/openid-configuration"):
+        fails("InvalidInput", iam.create_open_id_connect_provider, Url=provider.url + slip)
     trusted = {"Url": provider.url, "ClientIDList": ["esker"], "ThumbprintList": [thumbprint("authority.pem")]}
     arn = iam.create_open_id_connect_provider(**trusted)["OpenIDConnectProviderArn"]
     for role, policy in (("admins", "AdministratorAccess"), ("staff", "AmazonS3ReadOnlyAccess")):
@@ -65,6 +74,8 @@ def register(provider: Provider, endpoint: str) -> None:
 
 
 def sign_in(browser: Browser, **claims: Any) -> None:
+    user_info.clear()
+    user_info.update(claims.pop("served", {}))
     person.clear()
     person.update(claims)
     browser.press("Sign in with single sign-on")
@@ -89,7 +100,8 @@ def scenario(browser: Browser, provider: Provider, endpoint: str) -> None:
         browser.sees(refusal)
         assert browser.get_cookies() == []
 
-    sign_in(browser, email="anna@example.com", email_verified=True)
+    # Without --sso-userinfo, that endpoint is not needed.
+    sign_in(browser, email="anna@example.com", email_verified=True, served={"fails": True})
     browser.sees("anna@example.com (staff)")
     assert browser.find("pre").text == "the plan" and "Users" not in browser.text()
     browser.press("Share…")
@@ -114,20 +126,40 @@ def scenario(browser: Browser, provider: Provider, endpoint: str) -> None:
     assert Client(browser.origin).get("/ui/sso/callback?code=a&state=b").status == 400
 
 
+def with_user_info(browser: Browser, provider: Provider, endpoint: str) -> None:
+    register(provider, endpoint)
+    browser.open("")
+    refusals: list[tuple[dict[str, Any], str]] = [
+        ({"served": {"fails": True}}, "can’t be reached"),
+        ({"served": {"sub": "bob"}}, "about another subject"),
+        ({"groups": ["guests"], "served": {"groups": ["admins"]}}, "no role of this store trusts you"),
+    ]
+    for claims, refusal in refusals:
+        sign_in(browser, **claims)
+        browser.sees(refusal)
+        assert browser.get_cookies() == []
+    sign_in(browser, groups=None, served={"groups": ["admins"], "email": "anna@example.com", "email_verified": True})
+    browser.sees("anna@example.com (admins)")
+    # The token alone would get past a Deny of what only UserInfo says.
+    role = boto3.client("iam", endpoint_url=endpoint).get_role(RoleName="staff")["Role"]["Arn"]
+    assume = boto3.client("sts", endpoint_url=endpoint).assume_role_with_web_identity
+    refused = fails("InvalidIdentityToken", assume, RoleArn=role, RoleSessionName="anna", WebIdentityToken=provider.token())
+    assert "--sso-userinfo" in refused["Error"]["Message"]
+
+
 identities = Provider(Path(), [Key(Path("rsa"), "RSA")])
 identities.RequestHandlerClass = SignIn
 identities.discovery |= {f"{name}_endpoint": f"{identities.url}/{path}" for name, path in (("authorization", "authorize"), ("token", "token"))}
+identities.discovery["userinfo_endpoint"] = f"{identities.url}/userinfo"
 Path("secret").write_text(SECRET + "\n")
-flags = f"""server --address 127.0.0.1:0 --console-address 127.0.0.1:0 --sso-issuer {identities.url} --sso-client-id esker
---sso-secret-file secret --sso-role missing,admins,staff --sso-scope groups"""
-environment = {"ESKER_ROOT_ACCESS_KEY": ROOT[0], "ESKER_ROOT_SECRET_KEY": ROOT[1]}
-with subprocess.Popen([os.environ["ESKER_BIN"], *flags.split()], env=environment, stdout=subprocess.PIPE, text=True) as server:
-    try:
-        assert server.stdout
-        banner = "".join(iter(lambda: server.stdout and server.stdout.readline().removeprefix("Ready\n"), ""))
-        s3_address, console = re.findall("listening on http://(.*)", banner)
-        with Browser(console, "--ignore-certificate-errors") as chromium:
-            scenario(chromium, identities, f"http://{s3_address}")
-    finally:
-        server.kill()
+flags = f"--sso-issuer {identities.url} --sso-client-id esker --sso-secret-file secret --sso-role missing,admins,staff --sso-scope groups"
+os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"] = ROOT_KEYS
+for test, more in ((scenario, []), (with_user_info, ["--sso-userinfo"])):
+    with (
+        own_port() as port,
+        other_esker(*flags.split(), *more, console_port=port) as server,
+        Browser(f"127.0.0.1:{port}", "--ignore-certificate-errors") as chromium,
+    ):
+        test(chromium, identities, server.url)
+    shutil.rmtree("esker-data")
 print("ok")

@@ -97,6 +97,7 @@ impl CookieInput<'_> {
     /// The name of the bearer and the page to return to, if the provider's answer finishes the sign-in.
     pub fn sign_in(self, state: &str, token: &str, settings: &SingleSignOn) -> Option<(String, String)> {
         let flow = Flow::resume(Cookies::new(self.0, Scheme::Http).find(Purpose::Flow, self.1)?, state)?;
-        Some((flow.bearer(token, settings)?, local_page(&flow.next).to_owned()))
+        let redeemed = esker_gateway::Redeemed { id_token: token.to_owned(), user_info: None };
+        Some((flow.bearer(&redeemed, settings)?, local_page(&flow.next).to_owned()))
     }
 }

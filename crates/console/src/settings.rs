@@ -38,6 +38,8 @@ pub struct SingleSignOn {
     pub roles: Vec<String>,
     /// Requested beside `openid`, `email` and `profile`.
     pub scopes: Vec<String>,
+    /// Whether claims that the ID token lacks are taken from the UserInfo endpoint.
+    pub reads_user_info: bool,
 }
 
 /// Who may sign in without TLS, which sends the secret key in the clear.

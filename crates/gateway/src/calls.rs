@@ -15,7 +15,7 @@ use crate::telemetry::count_error;
 use crate::throttle::Throttle;
 use bytes::{Bytes, BytesMut};
 use esker_access::Action;
-use esker_iam::{Answer, ApiError, Call, CallContext, Directory, Entropy, ErrorCode, answer};
+use esker_iam::{Answer, ApiError, Call, CallContext, Directory, Entropy, ErrorCode, UserInfo, answer};
 use esker_objects::authorize::{Authenticated, Sender, is_read};
 use esker_objects::observer;
 use esker_s3::request::target::Resource;
@@ -251,11 +251,20 @@ impl Calls {
         let directory = identities.current().map_err(|error| refusal(&error))?;
         // Earlier releases can't open a session token that has claims.
         core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four).map_err(|error| refusal(&error))?;
-        let keys =
-            self.providers.keys(&call.wanted_key(&directory)?, core.settings.private_issuer.as_ref()).await?;
+        let wanted = call.wanted_key(&directory)?;
+        // Only the console brings UserInfo: no client can set an extension.
+        let user_info = arrival.head.extensions.get::<UserInfo>().cloned();
+        // A Deny would miss the claims and tags that the token lacks.
+        if user_info.is_none() && core.settings.user_info_issuer.as_ref() == Some(&wanted.issuer.url) {
+            let message = "This provider's tokens lack claims, so they work only in the console. \
+                           Have it put all claims into its tokens, and turn off --sso-userinfo.";
+            return Err(ApiError::new(ErrorCode::InvalidIdentityToken, message));
+        }
+        let keys = self.providers.keys(&wanted, core.settings.private_issuer.as_ref()).await?;
         // The provider may have taken longer than a revocation may.
         let directory = identities.refreshed().await.map_err(|error| refusal(&error))?;
-        let answer = decide(core, &arrival.after_body().sender(None), &directory, &call.with_keys(keys), id)?;
+        let call = call.with_keys(keys).with_user_info(user_info);
+        let answer = decide(core, &arrival.after_body().sender(None), &directory, &call, id)?;
         // Only now, or strangers could fill the audit log.
         observer::audited(|notes| {
             notes.is_change = true;

@@ -38,7 +38,7 @@ mod throttle;
 
 pub use auth::{Credential, Credentials, KeyHolder, RootCredentials, SecretKey, SessionCheck};
 pub use esker_access::{InvalidIpRange, IpRange};
-pub use esker_iam::ConsoleSession;
+pub use esker_iam::{ConsoleSession, UserInfo};
 pub use esker_objects::authorize::{Actor, BucketRights, Identity, Rights, Scheme};
 pub use esker_objects::bucket_settings::{
     BUCKET_SETTINGS, POLICY_SETTING, SettingFacts, closed_policy, policy_text,
@@ -49,7 +49,7 @@ pub use health::{
     Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,
 };
 pub use keys::gateway_name;
-pub use oidc::CodeGrant;
+pub use oidc::{CodeGrant, Redeemed};
 pub use operator::NodeCall;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};

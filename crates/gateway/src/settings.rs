@@ -45,6 +45,8 @@ pub struct Settings {
     pub trusted_proxies: Vec<IpRange>,
     /// The OpenID Connect provider that needs a CA or a token of the operator, if there is one.
     pub private_issuer: Option<PrivateIssuer>,
+    /// The provider whose tokens lack claims, and so count only together with its UserInfo.
+    pub user_info_issuer: Option<String>,
     /// What the ports speak TLS with. None: they speak HTTP.
     pub tls: Option<ServerTls>,
 
@@ -189,6 +191,7 @@ impl Default for Settings {
             key_ring: objects.key_ring,
             trusted_proxies: Vec::new(),
             private_issuer: None,
+            user_info_issuer: None,
             tls: None,
 
             inline_bytes_max: objects.inline_bytes_max,

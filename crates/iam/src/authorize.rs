@@ -47,10 +47,14 @@ impl On {
                     (1..=255).contains(&name.len()) && name.bytes().all(is_plain)
                 };
                 let invalid = || {
-                    let message = "Url must begin with https:// and have neither a query nor a fragment.";
+                    let message = "Url must begin with https:// and have no white space, query or fragment.";
                     ApiError::new(ErrorCode::InvalidInput, message)
                 };
                 let name = name.filter(is_name).ok_or_else(invalid)?;
+                if name.trim_end_matches('/').ends_with("/.well-known/openid-configuration") {
+                    let message = "Url names the discovery document. Give the issuer that it states.";
+                    return Err(ApiError::new(ErrorCode::InvalidInput, message));
+                }
                 Ok(missing(request, EntityKind::OidcProvider, "/", name))
             }
             On::Provider => by_arn(request, "OpenIDConnectProviderArn", &[EntityKind::OidcProvider]),

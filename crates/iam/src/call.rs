@@ -3,7 +3,7 @@
 use crate::directory::Directory;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::Inputs;
-use crate::oidc::ProviderKeys;
+use crate::oidc::{ProviderKeys, UserInfo};
 use crate::operation::{Operation, UNSUPPORTED};
 use esker_access::{AccountId, Action};
 use esker_s3::encoding::{Plus, decode};
@@ -51,6 +51,7 @@ pub struct Call {
     pub(crate) operation: &'static Operation,
     pub(crate) inputs: Inputs,
     pub(crate) provider_keys: Arc<ProviderKeys>,
+    pub(crate) user_info: Option<UserInfo>,
 }
 
 /// Most parameters of a call. A simulation has the most.
@@ -66,6 +67,12 @@ impl Call {
     #[must_use]
     pub fn with_keys(self, provider_keys: Arc<ProviderKeys>) -> Call {
         Call { provider_keys, ..self }
+    }
+
+    /// The same call with further claims about its token's bearer.
+    #[must_use]
+    pub fn with_user_info(self, user_info: Option<UserInfo>) -> Call {
+        Call { user_info, ..self }
     }
 
     /// The parameters that name what it is about and how far it reaches, for the audit log. None of them is secret.
@@ -131,7 +138,7 @@ impl Call {
         {
             return refuse(ErrorCode::InvalidInput, format!("{parameter} is not supported: {why}."));
         }
-        Ok(Call { operation, inputs: Inputs::new(values), provider_keys: Arc::default() })
+        Ok(Call { operation, inputs: Inputs::new(values), provider_keys: Arc::default(), user_info: None })
     }
 
     /// What the caller needs to be allowed.

@@ -5,7 +5,7 @@ use crate::call::Call;
 use crate::directory::{Caller, Directory, Managed};
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::Inputs;
-use crate::oidc::ProviderKeys;
+use crate::oidc::{ProviderKeys, UserInfo};
 use crate::operation::{On, Operation};
 use crate::rows::{Entity, EntityId};
 use crate::seal::{IdentityKey, Salt};
@@ -80,6 +80,7 @@ pub(crate) struct Request<'a> {
     pub(crate) operation: &'static Operation,
     pub(crate) inputs: &'a Inputs,
     pub(crate) provider_keys: &'a ProviderKeys,
+    pub(crate) user_info: Option<&'a UserInfo>,
     /// The caller's account, which is the only one that IAM's calls read and change.
     pub(crate) account: &'a Arc<Account>,
     pub(crate) subject: Subject<'a>,
@@ -116,6 +117,7 @@ impl<'a> Request<'a> {
             operation: call.operation,
             inputs,
             provider_keys,
+            user_info: call.user_info.as_ref(),
             account,
             subject: Subject::Whole,
         };

@@ -44,7 +44,7 @@ pub use directory::{AccessKey, Caller, Directory};
 pub use error::{ApiError, ErrorCode, NAMED_MAX, name_some};
 pub use lineage_mark::LineageMark;
 pub use mark::KeyMark;
-pub use oidc::{Issuer, ProviderKeys, WantedKey};
+pub use oidc::{Issuer, ProviderKeys, UserInfo, WantedKey};
 pub use reply::Answer;
 pub use ring_mark::{RingError, RingMark};
 pub use root_keys::{RootKey, RootKeyDigest, RootKeys};

@@ -520,6 +520,7 @@ fn gateway_settings(
         key_ring: settings.node.key_ring.clone(),
         trusted_proxies: settings.trusted_proxies.clone(),
         private_issuer: settings.private_issuer.clone(),
+        user_info_issuer: settings.user_info_issuer.clone(),
         tls,
 
         inline_bytes_max: settings.inline_bytes,

@@ -60,7 +60,14 @@ fn is_admitted(data: &[u8]) -> bool {
     }
 
     let (issuer, client_id) = (ISSUER.to_owned(), CLIENT.to_owned());
-    let settings = SingleSignOn { issuer, client_id, client_secret: None, roles: vec![], scopes: vec![] };
+    let settings = SingleSignOn {
+        issuer,
+        client_id,
+        client_secret: None,
+        roles: vec![],
+        scopes: vec![],
+        reads_user_info: false,
+    };
     let token = format!("head.{}.signature", BASE64.encode(claims));
     let Some((name, next)) = input.sign_in(&derived("state"), &token, &settings) else {
         return session.is_some();

@@ -9,7 +9,7 @@ use crate::security::{self, Flow, Key, Purpose, Session};
 use crate::settings::SingleSignOn;
 use crate::store::Fields as _;
 use esker_client::{Body, Client, Policy, Transport, TransportError};
-use esker_gateway::{CodeGrant, LocalClient, Reply, SignInError, Visitor};
+use esker_gateway::{CodeGrant, LocalClient, Redeemed, Reply, SignInError, UserInfo, Visitor};
 use esker_s3::xml::Element;
 use futures::future::BoxFuture;
 use hyper::http::request::Parts;
@@ -71,7 +71,9 @@ async fn session(
     let refused = |why: String| Failure::new(StatusCode::FORBIDDEN, why);
     if let Some(error) = params.get("error") {
         let why = params.get("error_description").unwrap_or(error);
-        return Err(refused(format!("The identity provider refused the sign-in: {why:.300}")));
+        let hint =
+            if error == "invalid_scope" { " (Every --sso-scope must exist at the provider.)" } else { "" };
+        return Err(refused(format!("The identity provider refused the sign-in: {why:.300}{hint}")));
     }
     let grant = CodeGrant {
         code: params.required("code")?,
@@ -79,13 +81,15 @@ async fn session(
         redirect_uri: &redirect_uri(head, visitor)?,
         client_id: &settings.client_id,
         client_secret: settings.client_secret.as_ref().map(esker_gateway::SecretKey::expose),
+        reads_user_info: settings.reads_user_info,
     };
-    let token = redeem(console, settings, grant, visitor).await?;
-    let name = flow.bearer(&token, settings);
+    let redeemed = redeem(console, settings, grant, visitor).await?;
+    let name = flow.bearer(&redeemed, settings);
     let name = name.ok_or_else(|| {
         refused("The identity provider’s token was not issued for this sign-in.".to_owned())
     })?;
-    let issued = assume_role(Stranger { gateway: gateway.clone(), visitor }, settings, &token, &name).await?;
+    let stranger = Stranger { gateway: gateway.clone(), visitor, user_info: redeemed.user_info };
+    let issued = assume_role(stranger, settings, &redeemed.id_token, &name).await?;
     let key =
         Key { access_key: issued.field("AccessKeyId").to_owned(), token: issued.optional("SessionToken") };
     if issued.field("SessionToken").len() > TOKEN_BYTES_MAX {
@@ -107,7 +111,7 @@ async fn redeem(
     settings: &SingleSignOn,
     grant: CodeGrant<'_>,
     visitor: Visitor,
-) -> Result<String> {
+) -> Result<Redeemed> {
     let (attempts, clock) =
         (|| console.attempts.lock().unwrap_or_else(PoisonError::into_inner), &console.components.clock);
     // The form for keys trims its input, so nobody can use up this name's attempts there.
@@ -128,6 +132,7 @@ async fn assume_role(
 ) -> Result<Element> {
     let gateway = stranger.gateway.clone();
     let client = Client::over(Arc::new(stranger)).with_policy(STS_POLICY);
+    let mut refusal = String::new();
     for role in &settings.roles {
         let Some((arn, seconds)) = gateway.role(role) else {
             tracing::warn!(%role, "--sso-role names a role that does not exist");
@@ -141,10 +146,13 @@ async fn assume_role(
             ("DurationSeconds", &seconds),
         ];
         match client.sts("AssumeRoleWithWebIdentity", &call).await {
-            Err(error) if error.is("AccessDenied") => {}
+            Err(error) if error.is("AccessDenied") => refusal = error.to_string(),
             reply => return Ok(reply?.into_child("Credentials")),
         }
     }
+    let hint =
+        if settings.reads_user_info { "" } else { "; claims outside the ID token need --sso-userinfo" };
+    tracing::info!(%name, %refusal, "no --sso-role trusts this person{hint}");
     let why = format!(
         "You signed in as {name}, but no role of this store trusts you. Ask its administrator for access."
     );
@@ -173,13 +181,17 @@ impl From<SignInError> for Failure {
 struct Stranger {
     gateway: LocalClient,
     visitor: Visitor,
+    user_info: Option<UserInfo>,
 }
 
 impl Transport for Stranger {
     fn send(
         &self,
-        request: Request<Body>,
+        mut request: Request<Body>,
     ) -> BoxFuture<'static, std::result::Result<Response<Body>, TransportError>> {
+        if let Some(user_info) = &self.user_info {
+            request.extensions_mut().insert(user_info.clone());
+        }
         let reply = self.gateway.send_from(self.visitor, request);
         Box::pin(async move { Ok(reply.await.map(Body::stream)) })
     }

@@ -7,6 +7,7 @@ use crate::settings::SingleSignOn;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use esker_env::Random;
+use esker_gateway::Redeemed;
 use esker_s3::encoding::encode;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -68,8 +69,9 @@ impl Flow {
     }
 
     /// What to call the token's bearer, if it was issued to this console for this sign-in. STS checks its signature and times.
-    pub(crate) fn bearer(&self, token: &str, settings: &SingleSignOn) -> Option<String> {
-        let claims: Value = serde_json::from_slice(&BASE64.decode(token.split('.').nth(1)?).ok()?).ok()?;
+    pub(crate) fn bearer(&self, redeemed: &Redeemed, settings: &SingleSignOn) -> Option<String> {
+        let payload = BASE64.decode(redeemed.id_token.split('.').nth(1)?).ok()?;
+        let claims: Value = serde_json::from_slice(&payload).ok()?;
         let audiences = claims["aud"].as_array().map_or(std::slice::from_ref(&claims["aud"]), Vec::as_slice);
         // Google leaves out the protocol in some tokens.
         let issuer = claims["iss"].as_str()?.trim_start_matches("https://");
@@ -77,7 +79,9 @@ impl Flow {
             && audiences.iter().any(|audience| *audience == settings.client_id)
             && claims.get("azp").is_none_or(|party| *party == settings.client_id)
             && claims["nonce"] == self.derive("nonce");
-        is_ours.then(|| session_name(&claims))
+        // STS refuses UserInfo about somebody else, and says so.
+        let completed = redeemed.user_info.as_ref().and_then(|user_info| user_info.complete(&claims));
+        is_ours.then(|| session_name(&completed.unwrap_or(claims)))
     }
 
     /// Without a label, this is the code challenge.
@@ -116,11 +120,19 @@ mod tests {
         assert!(Flow::resume(&own.cookie(), &other.derive("state")).is_none());
 
         let (issuer, client_id) = ("https://id.test".to_owned(), "esker".to_owned());
-        let settings = SingleSignOn { issuer, client_id, client_secret: None, roles: vec![], scopes: vec![] };
+        let settings = SingleSignOn {
+            issuer,
+            client_id,
+            client_secret: None,
+            roles: vec![],
+            scopes: vec![],
+            reads_user_info: false,
+        };
         let bearer = |name: &str, value: Value| {
             let mut claims = json!({ "iss": "https://id.test", "aud": ["x", "esker"], "sub": "7", "nonce": own.derive("nonce") });
             claims[name] = value;
-            own.bearer(&format!("a.{}.b", BASE64.encode(claims.to_string())), &settings)
+            let id_token = format!("a.{}.b", BASE64.encode(claims.to_string()));
+            own.bearer(&Redeemed { id_token, user_info: None }, &settings)
         };
         assert_eq!(bearer("azp", json!("esker")).as_deref(), Some("7=eQJpm-Qs"));
         assert_eq!(bearer("email", json!("zoë@a.test")).as_deref(), Some("zo-@a.test=eQJpm-Qs"));

@@ -6,8 +6,8 @@
 mod code;
 mod fetch;
 
-pub use code::CodeGrant;
 pub(crate) use code::Endpoints;
+pub use code::{CodeGrant, Redeemed};
 pub(crate) use fetch::Server;
 
 use crate::settings::PrivateIssuer;

@@ -1,7 +1,7 @@
 //! The part of signing in and out of the web console that needs the cluster's identities, or reaches an identity provider.
 
 use super::LocalClient;
-use crate::oidc::{CodeGrant, Endpoints, FETCH_TIMEOUT, Server};
+use crate::oidc::{CodeGrant, Endpoints, FETCH_TIMEOUT, Redeemed, Server};
 use esker_iam::{ConsoleSession, Issuer};
 use esker_s3::S3Error;
 use esker_types::{ClusterId, FormatLevel, GroupId};
@@ -96,7 +96,7 @@ impl LocalClient {
     ///
     /// # Errors
     /// See [`SignInError`].
-    pub async fn redeem(&self, url: &str, grant: CodeGrant<'_>) -> Result<String, SignInError> {
+    pub async fn redeem(&self, url: &str, grant: CodeGrant<'_>) -> Result<Redeemed, SignInError> {
         let _permit = self.service.sign_ins.redemptions.try_acquire().map_err(|_| SignInError::Busy)?;
         let issuer = self.issuer(url).await?;
         let endpoints = self.endpoints(&issuer).await?;

@@ -75,7 +75,12 @@ impl Call {
 pub(crate) fn assume_role(request: &Request<'_>) -> Result<Reply, ApiError> {
     let claimed = Claimed::by(request.inputs, request.directory())?;
     let name = sts::session_name(request)?;
-    let identity = claimed.token.verify(request.provider_keys, &claimed.provider.clients, request.now())?;
+    let identity = claimed.token.verify(
+        request.provider_keys,
+        request.user_info,
+        &claimed.provider.clients,
+        request.now(),
+    )?;
     let Some(role) = request.directory().by_arn(&claimed.role) else {
         return denied(Action::AssumeRoleWithWebIdentity, &identity);
     };

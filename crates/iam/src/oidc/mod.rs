@@ -3,10 +3,12 @@
 mod claims;
 mod keys;
 mod token;
+mod user_info;
 
 pub(crate) use claims::WebIdentity;
 pub use keys::ProviderKeys;
 pub(crate) use token::WebToken;
+pub use user_info::UserInfo;
 
 use crate::error::{ApiError, ErrorCode};
 use base64::Engine as _;

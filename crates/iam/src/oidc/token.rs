@@ -1,7 +1,7 @@
 //! A signed JSON Web Token (RFC 7515, 7519). Until it is verified, it tells nothing but where its key is.
 
 use super::keys::Algorithm;
-use super::{ProviderKeys, WebIdentity, decode, invalid_token};
+use super::{ProviderKeys, UserInfo, WebIdentity, decode, invalid_token};
 use crate::error::{ApiError, ErrorCode, refuse};
 use esker_types::Timestamp;
 use serde::Deserialize;
@@ -74,6 +74,7 @@ impl<'a> WebToken<'a> {
     pub(crate) fn verify(
         &self,
         keys: &ProviderKeys,
+        user_info: Option<&UserInfo>,
         clients: &[String],
         now: Timestamp,
     ) -> Result<WebIdentity, ApiError> {
@@ -83,7 +84,11 @@ impl<'a> WebToken<'a> {
         if !keys.verify(self.key_id(), &self.header.alg, self.message.as_bytes(), &self.signature) {
             return Err(invalid_token("The token's signature is wrong."));
         }
-        WebIdentity::read(&self.claims, clients, now)
+        let Some(user_info) = user_info else { return WebIdentity::read(&self.claims, clients, now) };
+        let claims = user_info.complete(&self.claims);
+        let claims =
+            claims.ok_or_else(|| invalid_token("The provider's UserInfo is about another subject (sub)."))?;
+        WebIdentity::read(&claims, clients, now)
     }
 }
 

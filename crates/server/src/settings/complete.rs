@@ -98,6 +98,7 @@ impl SettingsSource {
             customer_keys: self.sse_c.unwrap_or_default().into(),
             trusted_proxies: signatures::trusted_proxies(&self.trusted_proxies)?,
             private_issuer: oidc::private_issuer(self.oidc_issuer, self.oidc_ca_file, self.oidc_token_file)?,
+            user_info_issuer: self.sso_issuer.filter(|_| self.sso_userinfo == Some(true)),
             inline_bytes: inline_bytes(self.inline_size)?,
             erasure_memory_bytes: self.erasure_memory.map_or(ErasureMemory::DEFAULT_BYTES, |size| size.0),
             stop_notice: time(self.stop_notice, Duration::ZERO),

@@ -118,6 +118,8 @@ pub(crate) struct Settings {
     pub(crate) customer_keys: CustomerKeys,
     pub(crate) trusted_proxies: Vec<IpRange>,
     pub(crate) private_issuer: Option<PrivateIssuer>,
+    /// Not among the settings of the pages, since it holds even if they are off.
+    pub(crate) user_info_issuer: Option<String>,
     pub(crate) inline_bytes: usize,
     pub(crate) erasure_memory_bytes: u64,
     pub(crate) stop_notice: Duration,

@@ -98,6 +98,11 @@ pub(crate) struct SettingsSource {
     #[serde(deserialize_with = "list")]
     pub(super) sso_scope: Vec<String>,
 
+    /// Take claims that the ID token lacks, such as groups, from the UserInfo endpoint of --sso-issuer, whose tokens then work
+    /// only in the web console [default: false]
+    #[arg(long, env = "ESKER_SSO_USERINFO", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
+    pub(super) sso_userinfo: Option<bool>,
+
     /// Separate address for health checks and metrics, which need no sign-in [default: none, so they are on the console's]
     #[arg(long, env = "ESKER_METRICS_ADDRESS", value_name = "HOST:PORT")]
     pub(super) metrics_address: Option<String>,
@@ -491,6 +496,7 @@ impl SettingsSource {
             sso_secret_file: self.sso_secret_file.or(other.sso_secret_file),
             sso_role: filled(self.sso_role, other.sso_role),
             sso_scope: filled(self.sso_scope, other.sso_scope),
+            sso_userinfo: self.sso_userinfo.or(other.sso_userinfo),
             signature_v2: self.signature_v2.or(other.signature_v2),
             new_buckets: self.new_buckets.or(other.new_buckets),
             lifecycle_transitions: self.lifecycle_transitions.or(other.lifecycle_transitions),
