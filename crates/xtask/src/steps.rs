@@ -42,16 +42,20 @@ const PURE: [&str; 11] = [
     "esker-types",
 ];
 
-/// The modules of the clients that come from conda-forge, and have a step of their own.
-const MC: &str = "mc::";
-const OPENTOFU: &str = "opentofu::";
+/// The modules of the clients that have a step of their own in a long run.
+const APPLICATIONS: [&str; 4] = ["applications::", "aws_cli_2::", "mc::", "opentofu::"];
 
 /// Tests of the console that first write up to a million objects. Each takes a part of its own.
 const LARGE_FOLDERS: [&str; 2] = ["browser::console_archives", "browser::console_opens_a_large_folder"];
 
 /// What a short run tests with other people's programs: each main program once, and the table of what a Deny covers.
-const CLIENTS_SAMPLE: [&str; 4] =
-    ["aws_cli_2::", "boto3::boto3_sends_trailers", "browser::console_uploads_deletes", "denials::"];
+const CLIENTS_SAMPLE: [&str; 5] = [
+    "aws_cli_2::",
+    "boto3::boto3_sends_trailers",
+    "boto3::botocore_can_send_nothing",
+    "browser::console_uploads_deletes",
+    "denials::",
+];
 const CONTAINERS_SAMPLE: [&str; 2] = ["cluster::versions_are_walked", "chart::the_plain_manifests"];
 const IMPORTS_SAMPLE: [&str; 1] = ["the_commands_of_the_guide"];
 
@@ -131,7 +135,7 @@ pub(crate) const STEPS: &[Step] = &[
     step("end to end: Python and command line clients", Some(600), 1, end_to_end_clients),
     step("end to end: large folders", None, LARGE_FOLDERS.len(), end_to_end_large_folders),
     step("end to end: imports", Some(300), 1, end_to_end_imports),
-    step("end to end: mc and OpenTofu", None, 1, end_to_end_mc_and_opentofu),
+    step("end to end: applications", None, 1, end_to_end_applications),
     step("end to end: partitions", Some(200), 1, end_to_end_partitions),
     step("end to end: clusters", Some(1000), 2, end_to_end_clusters),
     step("end to end: faults", Some(1500), 6, end_to_end_faults),
@@ -310,13 +314,11 @@ fn end_to_end_clients(context: &Context<'_>, part: Part) -> Result<(), TaskError
             ));
         }
     }
-    if std::env::var_os("ESKER_AWS_CLI").is_none() {
-        return Err(TaskError::Missing(
-            "ESKER_AWS_CLI is not set (conda-forge's package awscli; see docs/developing.md)".to_owned(),
-        ));
-    }
-    let args =
-        [context.sample(&CLIENTS_SAMPLE), skipping(&[MC, OPENTOFU]), skipping(&LARGE_FOLDERS)].concat();
+    need_variable("ESKER_AWS_CLI")?;
+    let args = match context.length {
+        Length::Short => CLIENTS_SAMPLE.to_vec(),
+        Length::Long => [skipping(&APPLICATIONS), skipping(&LARGE_FOLDERS)].concat(),
+    };
     end_to_end(context, part, "test clients", &args, &[])
 }
 
@@ -329,6 +331,12 @@ fn need_from_conda_forge(tool: &str, args: &[&str], package: &str) -> Result<(),
     let missing =
         format!("{tool} is not installed (conda-forge's package {package}; see docs/developing.md)");
     works(tool, args).then_some(()).ok_or(TaskError::Missing(missing))
+}
+
+/// As [`need`], for programs that a variable leads to.
+fn need_variable(name: &str) -> Result<(), TaskError> {
+    let missing = || TaskError::Missing(format!("{name} is not set (see docs/developing.md)"));
+    std::env::var_os(name).map(drop).ok_or_else(missing)
 }
 
 fn need_mc() -> Result<(), TaskError> {
@@ -347,13 +355,19 @@ fn end_to_end_imports(context: &Context<'_>, part: Part) -> Result<(), TaskError
     end_to_end(context, part, "test imports", &args, &[])
 }
 
-fn end_to_end_mc_and_opentofu(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+fn end_to_end_applications(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     need_mc()?;
     need_from_conda_forge("tofu", &["-version"], "opentofu")?;
-    if std::env::var_os("ESKER_AWS_PROVIDER").is_none() {
-        return Err(TaskError::Missing("ESKER_AWS_PROVIDER is not set (see docs/developing.md)".to_owned()));
-    }
-    end_to_end(context, part, "test clients", &[MC, OPENTOFU], &[])
+    need(&[("docker-registry", "--version", "docker-registry"), ("skopeo", "--version", "skopeo")])?;
+    ["ESKER_AWS_CLI", "ESKER_AWS_PROVIDER", "ESKER_APPLICATIONS"].into_iter().try_for_each(need_variable)?;
+    let python = venv::ensure_applications(context.workspace)?.join("bin/python");
+    end_to_end(
+        context,
+        part,
+        "test clients",
+        &APPLICATIONS,
+        &[("ESKER_APPLICATIONS_PYTHON", python.as_path())],
+    )
 }
 
 /// The image, the Compose files and the Helm chart. They wait for health checks most of the time, so two run at once.

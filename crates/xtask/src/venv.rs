@@ -7,21 +7,29 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
-/// The pins, from the root.
-const REQUIREMENTS: &str = "tests/requirements.txt";
-/// The pins of s3fs, which contradict the others.
-const S3FS_REQUIREMENTS: &str = "tests/requirements-s3fs.txt";
+/// A file of pins, from the root, and the subfolder for its packages if they contradict the others.
+type Pins = (&'static str, Option<&'static str>);
 
 /// The environment's folder, made if the pins changed since it was.
 ///
 /// [`TaskError::Missing`] without `python3 -m venv`, or where packages can't be fetched.
 pub(crate) fn ensure(workspace: &Workspace) -> Result<PathBuf, TaskError> {
+    let pins = [("tests/requirements.txt", None), ("tests/requirements-s3fs.txt", Some("s3fs"))];
+    ensure_named(workspace, "e2e-venv", &pins)
+}
+
+/// The same for the applications that only a long run tests.
+pub(crate) fn ensure_applications(workspace: &Workspace) -> Result<PathBuf, TaskError> {
+    ensure_named(workspace, "applications-venv", &[("tests/requirements-applications.txt", None)])
+}
+
+fn ensure_named(workspace: &Workspace, name: &str, pins: &[Pins]) -> Result<PathBuf, TaskError> {
     // Two test programs may start together.
     static MAKING: Mutex<()> = Mutex::new(());
     let _making = MAKING.lock().unwrap_or_else(PoisonError::into_inner);
-    let folder = workspace.target().join("e2e-venv");
-    let fingerprint =
-        fingerprint(&[workspace.read(REQUIREMENTS)?, workspace.read(S3FS_REQUIREMENTS)?].concat());
+    let folder = workspace.target().join(name);
+    let texts: Result<String, TaskError> = pins.iter().map(|(file, _)| workspace.read(file)).collect();
+    let fingerprint = fingerprint(&texts?);
     let mark = folder.join("requirements.sha256");
     if std::fs::read_to_string(&mark).is_ok_and(|found| found == fingerprint) {
         return Ok(folder);
@@ -29,22 +37,24 @@ pub(crate) fn ensure(workspace: &Workspace) -> Result<PathBuf, TaskError> {
     if !works("python3", &["-c", "import venv, ensurepip"]) {
         return Err(TaskError::Missing("python3 with its venv module is not installed".to_owned()));
     }
-    make(&folder, workspace.root())?;
+    make(&folder, workspace.root(), pins)?;
     std::fs::write(&mark, fingerprint).map_err(|source| TaskError::File { path: mark, source })?;
     Ok(folder)
 }
 
-fn make(folder: &Path, root: &Path) -> Result<(), TaskError> {
+fn make(folder: &Path, root: &Path, pins: &[Pins]) -> Result<(), TaskError> {
     run(Command::new("python3").args(["-m", "venv", "--clear"]).arg(folder))?;
-    let install = |requirements: &str| {
+    // Subfolders come first, or pip would warn of their conflicts with the rest.
+    for (file, subfolder) in pins.iter().rev() {
         let mut pip = Command::new(folder.join("bin/python"));
         pip.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--requirement"])
-            .arg(root.join(requirements));
-        pip
-    };
-    run(install(S3FS_REQUIREMENTS).arg("--no-compile").arg("--target").arg(folder.join("s3fs")))
-        .and_then(|()| run(&mut install(REQUIREMENTS)))
-        .map_err(|error| TaskError::Missing(format!("the Python clients can't be installed: {error}")))
+            .arg(root.join(file));
+        if let Some(subfolder) = subfolder {
+            pip.arg("--no-compile").arg("--target").arg(folder.join(subfolder));
+        }
+        run(&mut pip).map_err(|error| TaskError::Missing(format!("{file} can't be installed: {error}")))?;
+    }
+    Ok(())
 }
 
 fn fingerprint(requirements: &str) -> String {

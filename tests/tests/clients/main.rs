@@ -19,6 +19,7 @@ macro_rules! over_http_and_https {
     };
 }
 
+mod applications;
 mod aws_cli;
 mod aws_cli_2;
 mod aws_cli_files;
