@@ -17,7 +17,7 @@ pub struct InvalidAmount {
 }
 
 const SIZE_FORM: &str = "write a whole number of bytes, or one with a unit: 64KiB, 500MB, 10GiB";
-const TIME_FORM: &str = "write a number of seconds, or one with ms, s, m, h or d: 90s, 5m, 1.5h";
+const TIME_FORM: &str = "write a number of seconds, or one with ms, s, m, h, d or w: 90s, 5m, 1.5h";
 const RATE_FORM: &str = "write a whole number of MiB a second, or a size: 100MB, 1GiB/s";
 
 impl InvalidAmount {
@@ -67,10 +67,12 @@ pub fn parse_duration(text: &str) -> Result<Duration, InvalidAmount> {
     let invalid = || InvalidAmount::time(text);
     let seconds: u32 = match unit {
         "ms" => 0,
-        "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
+        "s" | "sec" | "secs" | "second" | "seconds" => 1,
+        "m" | "min" | "mins" | "minute" | "minutes" => 60,
+        "h" | "hour" | "hours" => 3_600,
+        "d" | "day" | "days" => 86_400,
+        // Months and years have no fixed length.
+        "w" | "week" | "weeks" => 604_800,
         _ => return Err(invalid()),
     };
     match (number.parse::<u64>(), number.parse::<f64>()) {
@@ -134,6 +136,12 @@ mod tests {
             (Some(500), Some(90_000), Some(5_400_000))
         );
         assert_eq!((millis("5m"), millis("2d")), (Some(300_000), Some(172_800_000)));
+        for (word, short) in
+            [("1w", "7d"), ("2 weeks", "14d"), ("30days", "30d"), ("1 hour", "1h"), ("5min", "5m")]
+        {
+            assert_eq!(millis(word).expect(word), millis(short).expect(short));
+        }
+        assert_eq!((millis("1month"), millis("1y")), (None, None));
         assert_eq!(parse_duration("0.000001"), Ok(Duration::from_micros(1)));
         assert_eq!(parse_duration(&u64::MAX.to_string()), Ok(Duration::from_secs(u64::MAX)), "as released");
         for text in ["", "s", "-1", "5M", "1h30m", "inf", "nan", "1e3s", "five", "18446744073709551615d"] {

@@ -46,13 +46,6 @@ fn age(text: &str) -> Option<Duration> {
     while !rest.is_empty() {
         let (number, after) = rest.split_at(rest.find(char::is_alphabetic)?);
         let (unit, after) = after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
-        let unit = match unit {
-            "sec" | "secs" | "second" | "seconds" => "s",
-            "min" | "mins" | "minute" | "minutes" => "m",
-            "hour" | "hours" => "h",
-            "day" | "days" => "d",
-            unit => unit,
-        };
         total =
             Some(total.unwrap_or_default().checked_add(parse_duration(&format!("{number}{unit}")).ok()?)?);
         rest = after;

@@ -19,7 +19,7 @@ is set wins. With an unknown key or an invalid value the server does not start, 
   be a plain string.
 - **Sizes** are `64KiB`, `500MB` or `10GiB`: `kB`, `MB`, `GB` and `TB` count by 1000; `KiB` and `K`, `MiB` and `M` and so
   on by 1024. A plain number is in bytes.
-- **Times** are `500ms`, `90s`, `5m`, `1.5h` or `2d`. A plain number is in seconds.
+- **Times** are `500ms`, `90s`, `5m`, `1.5h`, `2d` or `1w`, also as words: `30days`. A plain number is in seconds.
 - **Rates** are sizes per second, such as `100MB/s`. A plain number is in MiB per second.
 
 ```toml

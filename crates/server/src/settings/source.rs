@@ -610,7 +610,7 @@ mod tests {
     #[test]
     fn a_wrong_value_is_told_with_the_right_form() {
         refused("garbage_grace = true", "a time, such as 90 (seconds) or \"5m\"");
-        refused("garbage_grace = '5 minutes'", "write a number of seconds, or one with ms, s, m, h or d");
+        refused("garbage_grace = '5 months'", "write a number of seconds, or one with ms, s, m, h, d or w");
         refused("inline_size = []", "a size, such as 65536 or \"64KiB\"");
         refused("move_rate = 'fast'", "100MB");
         refused("peers = 'a:9100,b:9100'", "an array, such as [\"one\", \"two\"]");
