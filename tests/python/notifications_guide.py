@@ -32,8 +32,8 @@ def assert_alike(shown: Any, sent: Any) -> None:
 
 (commands,) = code_blocks(PAGE, "sh", "Example with a queue")
 (consumer,) = code_blocks(PAGE, "python", "Example with a queue")
-# Otherwise the AWS CLI would call Amazon.
-assert commands.count("aws sqs") == commands.count("--endpoint-url"), commands
+# Version 1 of the AWS CLI would call Amazon.
+assert "aws sqs" not in commands, commands
 run(["sh", "-exc", commands], shell)
 printed = run([sys.executable, "-c", consumer], shell).stdout
 assert [printed] == code_blocks(PAGE, "text", "Example with a queue"), printed

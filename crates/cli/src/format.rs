@@ -18,6 +18,15 @@ pub(crate) fn table(header: &[&str]) -> Table {
     table
 }
 
+/// A title, and named values below it. A value may have several lines.
+pub(crate) fn fields(title: &str, values: &[(&str, String)]) -> String {
+    let width = values.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+    let indent = format!("\n{}", " ".repeat(width + 4));
+    let lines =
+        values.iter().map(|(name, value)| format!("  {name:<width$}  {}\n", value.replace('\n', &indent)));
+    format!("{title}\n{}", lines.collect::<String>())
+}
+
 /// Aligns the columns of numbers.
 pub(crate) fn align_right(table: &mut Table, columns: &[usize]) {
     for column in columns {

@@ -21,6 +21,7 @@ mod lifecycle;
 mod location;
 mod mirror;
 mod prefix_matches;
+mod queues;
 mod readers;
 mod report;
 mod snapshots;
@@ -63,7 +64,7 @@ pub enum Command {
     /// Adds, lists and removes devices for one-time codes
     #[command(after_help = identities::HELP)]
     Mfa(Box<Group<identities::MfaCommand>>),
-    /// Lists, adds, publishes, limits, empties and removes buckets
+    /// Lists, adds, shows, configures, publishes, empties and removes buckets
     #[command(after_help = bucket::HELP)]
     Bucket(Box<Group<bucket::BucketCommand>>),
     /// Shows what changed in a bucket between two moments
@@ -93,6 +94,9 @@ pub enum Command {
     /// Manages the webhooks, brokers and stores that get events or objects
     #[command(after_help = targets::HELP)]
     Target(Box<Group<targets::TargetCommand>>),
+    /// Manages the built-in queues, from which consumers fetch events
+    #[command(after_help = queues::HELP)]
+    Queue(Box<Group<queues::QueueCommand>>),
     /// Shows how much buckets and their folders hold
     #[command(after_help = "Examples:\n  esker usage\n  esker usage photos\n  esker usage photos/20 --json")]
     Usage(Box<Invocation<usage::Usage>>),
@@ -131,6 +135,7 @@ impl Command {
             Command::Import(given) => finish(given.dispatch(host, import::run)),
             Command::Reader(given) => finish(given.dispatch(host, readers::run)),
             Command::Target(given) => finish(given.dispatch(host, targets::run)),
+            Command::Queue(given) => finish(given.dispatch(host, queues::run)),
             Command::Snapshot(given) => finish(given.dispatch(host, snapshots::run)),
             Command::Mirror(given) => finish(given.dispatch(host, mirror::run)),
             Command::Fork(given) => finish(given.run(host, snapshots::run_fork)),

@@ -121,7 +121,7 @@ fn kept(usage: &BucketUsage) -> Option<String> {
     Some(format!("kept for snapshots: {} ({count}) more, which count towards quotas\n", bytes(size)))
 }
 
-fn quota(usage: &BucketUsage) -> String {
+pub(crate) fn quota(usage: &BucketUsage) -> String {
     match (usage.counting, usage.quota) {
         (true, _) => "still counting".to_owned(),
         (false, Some(quota)) => bytes(quota),

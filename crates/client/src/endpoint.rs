@@ -60,6 +60,10 @@ impl Endpoint {
         self.is_https
     }
 
+    pub(crate) fn with_host(self, host: &str) -> Endpoint {
+        Endpoint { host: host.to_owned(), ..self }
+    }
+
     pub(crate) fn host(&self) -> &str {
         &self.host
     }

@@ -89,7 +89,10 @@ impl Refusal {
             let member = || members.iter().find_map(|name| json[name].as_str()).map(str::to_owned);
             error.optional(element).or_else(member)
         };
-        let code = text("Code", ["code", "reason", "error"]).unwrap_or_default();
+        let code = text("Code", ["code", "reason", "error"]);
+        let code = code
+            .or_else(|| Some(json["__type"].as_str()?.rsplit('#').next()?.to_owned()))
+            .unwrap_or_default();
         let message = text("Message", ["message", "Message", "error_description"]);
         let mut message = message.unwrap_or_else(|| format!("The server answered {status}."));
         if code == "RequestTimeTooSkewed"
@@ -143,6 +146,7 @@ mod tests {
             ("<Error><Code>A</Code><Message>&lt;a&amp;b&gt;</Message></Error>", "<a&b> (A)"),
             ("<ErrorResponse><Error><Code>B</Code><Message>b</Message></Error></ErrorResponse>", "b (B)"),
             (r#"{"code":403,"reason":"Forbidden","message":"c\u001b"}"#, r#""c\u001b" (Forbidden)"#),
+            (r#"{"__type":"com.amazonaws.sqs#OverLimit","message":"d"}"#, "d (OverLimit)"),
             ("<html>no</html>", "The server answered 403 Forbidden."),
             ("", "The server answered 403 Forbidden."),
         ] {

@@ -29,8 +29,10 @@ mod request;
 mod retry;
 mod s3;
 pub mod source;
+mod sqs;
 pub mod text_file;
 mod transport;
+pub mod website;
 mod xml;
 
 pub use body::{Body, BodyError};

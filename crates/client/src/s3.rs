@@ -93,6 +93,12 @@ impl Client {
         Ok(reply.map(|reply| String::from_utf8_lossy(reply.body()).into_owned()))
     }
 
+    /// A configuration of a bucket that is an XML document with this root; an empty element if it has none.
+    pub async fn xml_configuration(&self, bucket: &str, name: &str, root: &str) -> Result<Element, Error> {
+        let Some(text) = self.configuration(bucket, name).await? else { return Ok(Element::default()) };
+        Element::parse_reply(text.as_bytes(), root).map_err(|_| Error::unreadable(&text))
+    }
+
     /// Sets a configuration of a bucket, or deletes it.
     pub async fn configure(&self, bucket: &str, name: &str, document: Option<String>) -> Result<(), Error> {
         let request = match document {

@@ -25,6 +25,8 @@ pub struct Settings {
     pub domains: Vec<String>,
     /// The same for a bucket's website.
     pub website_domains: Vec<String>,
+    /// The port that serves only websites, if there is one.
+    pub website_port: Option<u16>,
     /// Where browsers that open the S3 port are sent. None: nowhere.
     pub ports: Option<Ports>,
     /// Whether Signature Version 2 is accepted.
@@ -181,6 +183,7 @@ impl Default for Settings {
             any_region: false,
             domains: Vec::new(),
             website_domains: Vec::new(),
+            website_port: None,
             ports: None,
             signature_v2: SignatureV2::Accepted,
             new_buckets: VersioningState::Unversioned,

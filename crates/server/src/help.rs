@@ -20,6 +20,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
             "changes",
             "reader",
             "target",
+            "queue",
             "lifecycle",
             "batch",
             "job",

@@ -264,12 +264,13 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let serving = s3.zip(addresses.0).map(|(s3, address)| {
         let components = components(&world, &backend, own_keys.as_ref(), audit, probe.clone());
         let ports = crate::console::ports(settings, address, addresses.1);
+        let website_port = website_address.map(|address| address.port());
         let gateway = Gateway::new(
             components,
-            esker_gateway::Settings { ports, ..gateway_settings(settings, cluster, tls) },
+            esker_gateway::Settings { ports, website_port, ..gateway_settings(settings, cluster, tls) },
         );
         esker_node::background::start_user_jobs(&gateway, backend.load, &ways.stop);
-        let ports = (address.port(), website_address.map(|address| address.port()));
+        let ports = (address.port(), website_port);
         console_ports.open_pages(gateway.local_client(), ports, settings, &world);
         let objects = gateway.objects();
         // The console has its own listener, which was there before the gateway and stays longer.

@@ -107,6 +107,7 @@ fn every_command_prints_one_json_document() {
         lifecycle,
         batch,
         jobs,
+        super::bucket_settings::commands,
         buckets,
         backups,
         imports,
@@ -505,6 +506,8 @@ fn imports(terminal: &Terminal) {
     terminal.check(&[
         (&format!("import check {flags}"), "/total/bytes", json!(3)),
         (&format!("import copy {flags}"), "/buckets/0/changed", json!(1)),
+        ("import status", "/buckets/0/importing", json!(true)),
+        ("bucket show moved", "/readOnly", json!("importing")),
         (&format!("import verify {flags} --data"), "/buckets/0/state", json!("verified")),
         (&format!("import finish {flags}"), "/buckets/0/state", json!("finished")),
     ]);

@@ -12,6 +12,7 @@ mod backup;
 mod batch;
 mod bench;
 mod bodies;
+mod bucket_settings;
 mod buckets;
 mod changes;
 mod chunked;

@@ -1,8 +1,12 @@
-//! `esker bucket`: lists, adds, publishes, limits, empties and removes buckets.
+//! `esker bucket`: lists, adds, shows, configures, empties and removes buckets.
 
 mod directory;
 mod emptying;
+mod notifications;
 mod public;
+mod show;
+mod versioning;
+mod website;
 
 use crate::context::Context;
 use crate::format::{bytes, counted};
@@ -20,6 +24,10 @@ use std::io::IsTerminal as _;
 pub(crate) const HELP: &str = "\
 Examples:
   esker bucket add photos --versioned
+  esker bucket show photos
+  esker bucket versioning logs on
+  esker bucket notification add photos/uploads/ thumbnails --event put --suffix .jpg
+  esker bucket website set blog --error-document 404.html
   esker bucket quota photos 500GB
   esker bucket publish photos/open/
   esker bucket empty photos/tmp/
@@ -41,6 +49,20 @@ pub(crate) enum BucketCommand {
         #[arg(long)]
         object_lock: bool,
     },
+    /// Shows a bucket's size and settings, as far as you may read them
+    Show {
+        /// The bucket
+        #[arg(value_parser = whole_bucket)]
+        bucket: String,
+    },
+    /// Shows whether a bucket keeps versions, and turns that on or off
+    Versioning(versioning::VersioningArgs),
+    /// Adds, lists and removes the rules that send a bucket's events to queues and targets
+    #[command(subcommand)]
+    Notification(notifications::NotificationCommand),
+    /// Sets, shows and removes a bucket's static website
+    #[command(subcommand)]
+    Website(website::WebsiteCommand),
     /// Lets everybody read a bucket, but not list it
     Publish {
         #[command(flatten)]
@@ -103,6 +125,10 @@ pub(crate) async fn run(cx: &Context, command: BucketCommand) -> Result<Report, 
             };
             directory::add(client, &bucket, protection).await
         }
+        BucketCommand::Show { bucket } => show::show(client, &bucket).await,
+        BucketCommand::Versioning(given) => versioning::run(client, &given).await,
+        BucketCommand::Notification(command) => notifications::run(client, command).await,
+        BucketCommand::Website(command) => website::run(client, command).await,
         BucketCommand::Publish { location } => public::publish(client, &location.resolve()?).await,
         BucketCommand::Unpublish { bucket } => public::unpublish(client, &bucket).await,
         BucketCommand::Remove { bucket, with_all_versions, yes } => {

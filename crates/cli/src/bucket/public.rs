@@ -3,7 +3,7 @@
 use crate::location::Location;
 use crate::report::Report;
 use crate::{Error, terminal};
-use esker_client::{Client, Unpublished};
+use esker_client::{Client, Fields as _, Unpublished};
 use esker_s3::printable::printable;
 use serde_json::json;
 
@@ -26,10 +26,24 @@ pub(super) async fn publish(
         ),
     };
     let url = format!("{}/{bucket}/{prefix}", client.endpoint());
+    // Publishing needs no permission to read this.
+    let website = client.website(bucket).await.ok().flatten();
+    let site = website
+        .as_ref()
+        .map(|site| format!("Website: {}\n", super::website::address(site)))
+        .unwrap_or_default();
     let text = format!(
-        "Everybody can read what is at {url}…\n{caution}`esker bucket unpublish {bucket}` ends that\n"
+        "Everybody can read what is at {url}…\n{caution}{site}`esker bucket unpublish {bucket}` ends that\n"
     );
-    Ok(Report::new(text, &json!({ "bucket": bucket, "prefix": prefix, "published": true, "url": url })))
+    let document = json!({
+        "bucket": bucket, "prefix": prefix, "published": true, "url": url, "websiteUrl": website.and_then(|site| site.url),
+    });
+    Ok(Report::new(text, &document))
+}
+
+pub(super) async fn has_public_policy(client: &Client, bucket: &str) -> Result<bool, Error> {
+    let status = client.xml_configuration(bucket, "policyStatus", "PolicyStatus").await?;
+    Ok(status.field("IsPublic").eq_ignore_ascii_case("true"))
 }
 
 pub(super) async fn unpublish(client: &Client, bucket: &str) -> Result<Report, Error> {

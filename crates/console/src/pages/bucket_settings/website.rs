@@ -51,18 +51,13 @@ impl Settings<'_> {
         self.card_of("Website", ("website", Action::GetBucketWebsite), show).await
     }
 
-    /// A bucket that is named like a host is probably meant to be reached as that host.
     fn website_url(&self) -> Option<PublicUrl> {
         let settings = &self.cx.console.settings;
-        let below = settings.website_domain.as_ref().map(|domain| format!("{}.{domain}", self.bucket));
-        match (
-            settings.website_port,
-            below.filter(|_| settings.website_port.is_none() || !self.bucket.contains('.')),
-        ) {
-            (Some((scheme, port)), host) => {
-                Some(PublicUrl::new(scheme, host.as_deref().unwrap_or(self.bucket), Some(port)))
-            }
-            (None, host) => Some(self.cx.s3_url().ok()?.at_host(&host?)),
+        let (scheme, port) = settings.website_port.unzip();
+        let host = esker_client::website::host(self.bucket, settings.website_domain.as_deref(), port)?;
+        match scheme {
+            Some(scheme) => Some(PublicUrl::new(scheme, &host, port)),
+            None => Some(self.cx.s3_url().ok()?.at_host(&host)),
         }
     }
 }

@@ -1,0 +1,198 @@
+//! `esker queue`: the built-in queues, through the calls and permissions of SQS.
+
+use crate::Error;
+use crate::context::Context;
+use crate::format::{counted, fields, table};
+use crate::report::Report;
+use crate::snapshots::{period, seconds};
+use crate::terminal::confirm_change;
+use clap::{Args, Subcommand};
+use esker_client::Client;
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+
+pub(crate) const HELP: &str = "\
+A queue holds the events of buckets until a consumer, written for Amazon SQS, has handled them.
+
+Examples:
+  esker queue add thumbnails --keep 1w
+  esker bucket notification add photos thumbnails --suffix .jpg
+  esker queue show thumbnails";
+
+const RETENTION: &str = "MessageRetentionPeriod";
+const VISIBILITY: &str = "VisibilityTimeout";
+const WAIT: &str = "ReceiveMessageWaitTimeSeconds";
+
+#[derive(Subcommand)]
+pub(crate) enum QueueCommand {
+    /// Creates a queue, and prints its URL
+    Add(Settings),
+    /// Lists your account's queues
+    List,
+    /// Shows a queue's ARN, settings and number of messages
+    Show {
+        /// The queue's name
+        name: String,
+    },
+    /// Changes a queue's settings; what you leave out stays as it is
+    Set(Settings),
+    /// Deletes all messages of a queue
+    Purge(Deletion),
+    /// Removes a queue with its messages; the events of buckets that still name it wait
+    Remove(Deletion),
+}
+
+#[derive(Args)]
+pub(crate) struct Settings {
+    /// The queue's name
+    name: String,
+    /// How long a message is kept, 1m to 14d [default for a new queue: 4d]
+    #[arg(long, value_name = "TIME", value_parser = seconds)]
+    keep: Option<u32>,
+    /// How long a received message is hidden from consumers, up to 12h [default for a new queue: 30s]
+    #[arg(long, value_name = "TIME", value_parser = seconds_or_zero)]
+    visibility_timeout: Option<u32>,
+    /// How long a consumer waits for a message, up to 20s [default for a new queue: 0]
+    #[arg(long, value_name = "TIME", value_parser = seconds_or_zero)]
+    receive_wait: Option<u32>,
+}
+
+#[derive(Args)]
+pub(crate) struct Deletion {
+    /// The queue's name
+    name: String,
+    /// Does not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Queue {
+    name: String,
+    arn: String,
+    messages: u32,
+    messages_in_flight: u32,
+    keep_seconds: u32,
+    visibility_timeout_seconds: u32,
+    receive_wait_seconds: u32,
+    policy: Option<Value>,
+}
+
+fn seconds_or_zero(text: &str) -> Result<u32, String> {
+    if matches!(text, "0" | "0s") { Ok(0) } else { seconds(text) }
+}
+
+impl Settings {
+    fn attributes(&self) -> Map<String, Value> {
+        let all = [(RETENTION, self.keep), (VISIBILITY, self.visibility_timeout), (WAIT, self.receive_wait)];
+        all.into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), Value::String(value?.to_string()))))
+            .collect()
+    }
+}
+
+/// Carries out `esker queue`.
+pub(crate) async fn run(cx: &Context, command: QueueCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    match command {
+        QueueCommand::Add(given) => {
+            let name = &given.name;
+            let added = client
+                .sqs("CreateQueue", &json!({ "QueueName": name, "Attributes": given.attributes() }))
+                .await?;
+            let url = added["QueueUrl"].as_str().ok_or_else(|| Error::unreadable(&added.to_string()))?;
+            let text = format!(
+                "{url}\n\nSend a bucket's events to it:\n  esker bucket notification add BUCKET {name}\n"
+            );
+            Ok(Report::new(text, &json!({ "name": name, "url": url })))
+        }
+        QueueCommand::List => list(client).await,
+        QueueCommand::Show { name } => Ok(show(&read(client, &name).await?)),
+        QueueCommand::Set(given) => {
+            let (name, attributes) = (&given.name, given.attributes());
+            if attributes.is_empty() {
+                return Err(Error::Usage("give --keep, --visibility-timeout or --receive-wait".to_owned()));
+            }
+            call(client, "SetQueueAttributes", name, json!({ "Attributes": attributes })).await?;
+            Ok(Report::new(format!("{name} is changed\n"), &json!({ "name": name, "changed": true })))
+        }
+        QueueCommand::Purge(given) => delete(client, &given, "PurgeQueue", "purged").await,
+        QueueCommand::Remove(given) => delete(client, &given, "DeleteQueue", "removed").await,
+    }
+}
+
+async fn call(client: &Client, action: &str, name: &str, mut input: Value) -> Result<Value, Error> {
+    input["QueueUrl"] = name.into();
+    client.sqs(action, &input).await.map_err(|error| match error.is("QueueDoesNotExist") {
+        true => Error::Failed(format!("there is no queue {name}; see esker queue list")),
+        false => error.into(),
+    })
+}
+
+async fn list(client: &Client) -> Result<Report, Error> {
+    // One page holds as many as an account can have.
+    let page = client.sqs("ListQueues", &json!({})).await?;
+    let (mut rows, mut queues) = (table(&["QUEUE", "URL"]), Vec::new());
+    for url in page["QueueUrls"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        let name = url.rsplit('/').next().unwrap_or(url);
+        rows.add_row([name, url]);
+        queues.push(json!({ "name": name, "url": url }));
+    }
+    let text = if queues.is_empty() { "no queues".to_owned() } else { rows.trim_fmt() };
+    Ok(Report::new(text + "\n", &json!({ "queues": queues })))
+}
+
+async fn read(client: &Client, name: &str) -> Result<Queue, Error> {
+    let reply = call(client, "GetQueueAttributes", name, json!({ "AttributeNames": ["All"] })).await?;
+    let text = |name: &str| reply["Attributes"][name].as_str().unwrap_or_default();
+    let number = |name: &str| text(name).parse::<u32>().map_err(|_| Error::unreadable(&reply.to_string()));
+    Ok(Queue {
+        name: name.to_owned(),
+        arn: text("QueueArn").to_owned(),
+        messages: number("ApproximateNumberOfMessages")?,
+        messages_in_flight: number("ApproximateNumberOfMessagesNotVisible")?,
+        keep_seconds: number(RETENTION)?,
+        visibility_timeout_seconds: number(VISIBILITY)?,
+        receive_wait_seconds: number(WAIT)?,
+        policy: serde_json::from_str(text("Policy")).ok(),
+    })
+}
+
+fn show(queue: &Queue) -> Report {
+    let time = |seconds| if seconds == 0 { "0s".to_owned() } else { period(seconds) };
+    let lines = [
+        ("ARN", queue.arn.clone()),
+        ("messages", format!("{} waiting, {} in flight", queue.messages, queue.messages_in_flight)),
+        ("keep", time(queue.keep_seconds)),
+        ("visibility timeout", time(queue.visibility_timeout_seconds)),
+        ("receive wait", time(queue.receive_wait_seconds)),
+        ("policy", queue.policy.as_ref().map_or_else(|| "none".to_owned(), |policy| format!("{policy:#}"))),
+    ];
+    Report::new(fields(&queue.name, &lines), queue)
+}
+
+async fn delete(
+    client: &Client,
+    Deletion { name, yes }: &Deletion,
+    action: &str,
+    outcome: &str,
+) -> Result<Report, Error> {
+    if !yes {
+        let messages = match read(client, name).await {
+            Ok(queue) => counted(
+                u64::from(queue.messages) + u64::from(queue.messages_in_flight),
+                "message",
+                "messages",
+            ),
+            Err(error) if error.is("AccessDenied") => "all messages".to_owned(),
+            Err(error) => return Err(error),
+        };
+        confirm_change(
+            &format!("The queue {name} will be {outcome}, which deletes {messages} for good.\n"),
+            "Continue?",
+        )?;
+    }
+    call(client, action, name, json!({})).await?;
+    Ok(Report::new(format!("{name} is {outcome}\n"), &json!({ "name": name, outcome: true })))
+}
