@@ -86,7 +86,7 @@ impl CommonArgs {
 pub struct ConnectionArgs {
     /// URL of the store's S3 port, usually 9000 [env: AWS_ENDPOINT_URL]
     #[arg(long, global = true, value_name = "URL")]
-    endpoint_url: Option<String>,
+    pub(crate) endpoint_url: Option<String>,
 
     /// The profile in ~/.aws to use; it overrides exported keys and endpoint [env: AWS_PROFILE, which does not]
     #[arg(long, global = true, value_name = "NAME")]

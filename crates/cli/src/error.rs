@@ -25,7 +25,7 @@ pub enum Error {
     Unreachable { endpoint: String, why: String },
     #[error(
         "{0} is not the port for nodes and operators, but one for clients or probes: name the --cluster-address of a node \
-         (mostly port 9100)"
+         (mostly port 9100), or give the S3 address as a URL, with http:// or https://"
     )]
     WrongPort(String),
     #[error("{endpoint} does not let this command in: {why}")]

@@ -4,6 +4,7 @@
 //! report; prompts, warnings and progress go to standard error, through [`terminal`].
 
 pub mod admin;
+mod amounts;
 mod batch;
 mod bench;
 mod bucket;
@@ -13,6 +14,7 @@ mod context;
 mod error;
 mod follow;
 pub mod format;
+pub mod grammar;
 mod host;
 mod identities;
 mod import;

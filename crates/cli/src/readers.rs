@@ -9,7 +9,6 @@ use clap::{Args, Subcommand};
 use esker_client::Client;
 use esker_client::api::feed::{Feed, Reader};
 use esker_client::api::mirrors::READER_PREFIX;
-use esker_types::units::parse_duration;
 use serde_json::json;
 
 pub(crate) const HELP: &str = "\
@@ -66,7 +65,7 @@ pub(crate) struct ReaderArgs {
 }
 
 fn whole_seconds(text: &str) -> Result<u32, String> {
-    let time = parse_duration(text).map_err(|error| error.to_string())?;
+    let time = crate::amounts::time(text).map_err(|error| error.to_string())?;
     let seconds = u32::try_from(time.as_secs()).ok().filter(|_| time.subsec_nanos() == 0);
     seconds.ok_or_else(|| "the lag must be a whole number of seconds, from 1s to 30d".to_owned())
 }

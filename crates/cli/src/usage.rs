@@ -114,10 +114,10 @@ async fn all(
 
 /// The line about kept versions, for a bucket that has any.
 fn kept(usage: &BucketUsage) -> Option<String> {
-    if let Some(Held { count, bytes: size }) = usage.mirrors {
+    if let Some(Held { count, bytes: size }) = usage.mirrors.filter(|kept| kept.count > 0) {
         return Some(format!("kept for mirroring: {} ({count}) more\n", bytes(size)));
     }
-    let Held { count, bytes: size } = usage.snapshots?;
+    let Held { count, bytes: size } = usage.snapshots.filter(|kept| kept.count > 0)?;
     Some(format!("kept for snapshots: {} ({count}) more, which count towards quotas\n", bytes(size)))
 }
 
@@ -204,7 +204,7 @@ impl Wanted {
         if text == "none" {
             return Ok(Wanted::None);
         }
-        esker_types::units::parse_bytes(text).map(Wanted::Bytes).map_err(|error| error.to_string())
+        crate::amounts::size(text).map(Wanted::Bytes).map_err(|error| error.to_string())
     }
 }
 

@@ -51,7 +51,7 @@ struct Cli {
 const EXAMPLES: &str = "\
 A node has up to three ports:
   port     usually  server setting     flag of commands
-  S3       9000     --address          --endpoint-url URL, bench --endpoint URL
+  S3       9000     --address          --endpoint-url URL, or --endpoint URL
   console  9001     --console-address  health --address HOST:PORT
   cluster  9100     --cluster-address  admin --endpoint HOST:PORT
 
@@ -145,7 +145,7 @@ enum Command {
 
 /// The command line, with the names that settings had in earlier releases.
 fn command() -> clap::Command {
-    help::with_groups(Cli::command())
+    help::with_groups(esker_cli::grammar::with_aliases(Cli::command()))
         .mut_subcommand("server", |server| help::with_summary(settings::with_former_variables(server)))
         .mut_subcommand("restore", node_args::with_short_help)
         .mut_subcommand("recover", node_args::with_short_help)
@@ -156,7 +156,7 @@ fn command() -> clap::Command {
 fn main() -> ExitCode {
     let matches = command().try_get_matches().unwrap_or_else(|error| {
         let first = std::env::args_os().nth(1).unwrap_or_default();
-        mistaken_commands::with_hint(error, &first.to_string_lossy()).exit()
+        mistaken_commands::with_hint(error, &first.to_string_lossy(), &command()).exit()
     });
     let given = Cli::from_arg_matches(&matches);
     match given.unwrap_or_else(|error| error.format(&mut command()).exit()).command {

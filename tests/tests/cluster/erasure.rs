@@ -101,7 +101,8 @@ async fn a_store_shows_nothing_of_coding_until_it_has_grown_to_four_disks_and_th
     let mut machine = Cluster::machine(1);
     let bucket = Bucket::create(machine.node(0), State::Enabled).await;
     put(&bucket, 0..1).await;
-    let shown = admin(&machine, "status").success() + &esker_aws(machine.node(0), &["job", "list"]).success();
+    let shown = admin(&machine, "status").success()
+        + &esker_aws(machine.node(0), &["job", "list", "--all"]).success();
     assert!(!shown.contains("erasure") && !shown.contains("coding"), "{shown}");
     machine.stop();
     (2..=4).for_each(|disk| std::fs::create_dir(machine.node(0).disk(disk)).expect("a new disk"));

@@ -18,6 +18,9 @@ use std::time::{Duration, SystemTime};
 /// The commands without `--json`, and those that need a stopped node, which `corrupt_index` and `split_disks` test.
 const NOT_COVERED: [&str; 6] = ["server", "bench", "completions", "salvage", "recover", "split-disks"];
 
+/// The commands whose documents were released in snake_case. All others have camelCase.
+const SNAKE_CASE: [&str; 4] = ["admin", "usage", "backup", "restore"];
+
 /// A node with the versioned bucket `photos`, and the command lines that were run against it with `--json`.
 pub(crate) struct Terminal {
     pub(crate) server: Server,
@@ -54,6 +57,10 @@ impl Terminal {
             if form.starts_with("0000-00-00") {
                 self.times.borrow_mut().insert(form, text.to_owned());
             }
+        }
+        if !SNAKE_CASE.iter().any(|command| line.starts_with(command)) {
+            let mut members = finished.stdout.split("\":").filter_map(|before| before.rsplit('"').next());
+            assert_eq!(members.find(|name| name.contains('_')), None, "{line}: members are in camelCase");
         }
         if finished.stdout.is_empty() {
             return Value::Null;
@@ -528,6 +535,8 @@ fn admin(terminal: &Terminal) {
         ("admin disk list", "/disks", json!([])),
         ("admin cluster set --replicas 2", "/replicas", json!(2)),
         ("admin groups", "/groups/0/state", json!("open")),
+        ("admin groups list", "/groups/0/state", json!("open")),
+        ("admin root-key list", "", terminal.get("admin root-key", "")),
         ("admin groups show photos", "/groups/0/state", json!("open")),
         ("admin groups assign later --to 0", "/group", json!(0)),
         ("admin upgrade status", "/hindrances", json!([])),
@@ -613,6 +622,77 @@ fn all_spellings_of_a_location_mean_the_same() {
         assert_eq!(terminal.run(line).code, Some(2), "{line}");
     }
     send(&terminal.server, Request::new("GET", "/photos/keep/a")).expect_status(200);
+}
+
+#[test]
+fn other_spellings_work_and_slips_are_named() {
+    let (terminal, dir) = (Terminal::start(), scratch_dir());
+    let empty = dir.path().join("empty.json");
+    std::fs::write(&empty, "\n").expect("the directory is ours");
+    for (line, code, says) in [
+        ("snapshot add photos one --keep 1w", 0, ""),
+        ("snapshot create photos two --keep 30days --to one", 0, ""),
+        ("snapshot delete photos two --yes", 0, ""),
+        ("undo photos --at one --dry-run", 0, ""),
+        ("undo ls photos", 0, ""),
+        ("mirror ls", 0, ""),
+        ("user create anna", 0, ""),
+        ("key add anna --service --expires 9000", 0, "9000 has no unit, so it is read as seconds"),
+        ("bucket quota photos 10", 0, "10 has no unit, so it is read as bytes"),
+        (&format!("policy add none {}", empty.display()), 1, "empty.json is empty"),
+        (&format!("key add anna --policy-file {}", empty.display()), 2, "empty.json is empty"),
+        ("status", 2, "esker admin status"),
+        ("website show photos", 2, "esker bucket website"),
+    ] {
+        let finished = terminal.run(line);
+        assert!(finished.code == Some(code) && finished.stderr.contains(says), "{line}: {finished:?}");
+    }
+    assert_eq!(terminal.get("bucket quota photos", "/quota"), 10);
+    assert_eq!(terminal.run("bucket quota photos 10B").stderr, "");
+    assert_eq!(terminal.run("job ls").success(), "no jobs\n");
+    assert!(terminal.get("job list", "/jobs").to_string().contains("garbage"));
+    assert!(!terminal.run("usage").success().contains("kept for"));
+    assert_eq!(terminal.get("usage", "/buckets/0/snapshots/count"), 0);
+}
+
+#[test]
+fn admin_takes_the_s3_address_in_either_flag_or_says_how_to_give_it() {
+    let server = Server::shared();
+    let with_keys = |line: &str| {
+        let mut command = esker();
+        command
+            .args(line.split(' '))
+            .env_clear()
+            .env("AWS_ACCESS_KEY_ID", ACCESS_KEY)
+            .env("AWS_SECRET_ACCESS_KEY", SECRET_KEY);
+        command
+    };
+    let lines =
+        ["admin status", "admin upgrade status", "admin key list", "admin erasure status", "admin groups"];
+    for line in lines.into_iter().chain(["bucket list"]) {
+        for flag in ["--endpoint", "--endpoint-url"] {
+            run(with_keys(line)
+                .args([flag, &server.endpoint()])
+                .env("ESKER_CLUSTER_SECRET_FILE", "/nowhere"))
+            .success();
+        }
+    }
+    let exported = run(with_keys("admin status").env("ESKER_ENDPOINT", server.endpoint())).failure();
+    assert!(exported.contains("AWS_ENDPOINT_URL"), "{exported}");
+    for line in lines {
+        let told = run(with_keys(line).args(["--endpoint", &server.s3().to_string()]));
+        assert!(told.code == Some(2) && told.stderr.contains("--endpoint http://"), "{line}: {told:?}");
+    }
+}
+
+#[test]
+fn a_line_break_after_roots_secret_is_named_at_the_start() {
+    let server = Server::start_with(Options::default().env("ESKER_ROOT_SECRET_KEY", "hunter2hunter2\n"));
+    let named = eventually("the warning", Duration::from_secs(10), || {
+        let logs = server.logs();
+        if logs.contains("root_secret_key ends with a line break") { Ok(logs) } else { Err(logs) }
+    });
+    assert!(!named.unwrap_or_else(|why| panic!("{why}")).contains("hunter2"));
 }
 
 #[test]

@@ -58,7 +58,21 @@ fn on_terminal(server: &Server, command: &str, answer: &str) -> String {
         format!(r#"echo {answer} | /usr/bin/script --quiet --command '"$BINARY" {command}' /dev/null"#);
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", &line]).env_clear().env("BINARY", binary()).env("AWS_ENDPOINT_URL", server.endpoint());
+    shell.env("TERM", "xterm");
     run(shell.env("AWS_ACCESS_KEY_ID", ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", SECRET_KEY)).stdout
+}
+
+#[tokio::test]
+async fn a_forks_progress_has_a_total() {
+    let server = Server::shared();
+    let bucket = Bucket::create(&*server, State::Enabled).await;
+    for key in ["a/1", "a/2", "b"] {
+        bucket.put(key, b"x").await;
+    }
+    for (folder, total) in [("", 3), ("/a/", 2)] {
+        let shown = on_terminal(&server, &format!("fork {}{folder} fork-of-{total}", bucket.name), "");
+        assert!(shown.contains(&format!("of {total} (estimated)")), "{shown}");
+    }
 }
 
 #[test]

@@ -17,12 +17,13 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 
 const BY_SECRET: &str = "Or ask a cluster by its secret: --endpoint HOST:PORT and --cluster-secret-file FILE";
+const BY_KEYS: &str = "To ask the S3 port with your keys, give its URL: --endpoint http://HOST:9000";
 
 /// What every command takes.
 #[derive(Args, Clone)]
 pub struct ClusterAccess {
-    /// The cluster port of any node: its --cluster-address, usually 9100
-    #[arg(long, global = true, env = "ESKER_ENDPOINT", value_name = "HOST:PORT")]
+    /// The S3 address as a URL, asked with your keys; or a node's --cluster-address, asked with the cluster's secret
+    #[arg(long, global = true, env = "ESKER_ENDPOINT", value_name = "URL|HOST:PORT")]
     endpoint: Option<String>,
 
     /// This machine's own node, if no other is named
@@ -37,38 +38,61 @@ pub struct ClusterAccess {
 }
 
 impl ClusterAccess {
-    /// The S3 port, for what only a gateway can do.
-    pub(super) fn gateway(self) -> Result<S3Port, Error> {
-        if self.endpoint.is_some() {
-            let why = "this command asks a gateway's S3 port (AWS_ENDPOINT_URL): leave out --endpoint and ESKER_ENDPOINT";
+    /// Takes a URL in `--endpoint` as the S3 address. The cluster port has no scheme.
+    fn resolve_url(&mut self) -> Result<(), Error> {
+        let connection = &mut self.common.connection;
+        if let Some(url) = self.endpoint.take_if(|it| it.contains("://") && connection.endpoint_url.is_none())
+        {
+            // Other commands ignore the variable, and would act on another store than this one.
+            if std::env::var("ESKER_ENDPOINT").is_ok_and(|exported| exported == url) {
+                let why = "ESKER_ENDPOINT names a cluster port, as HOST:PORT; export the S3 address as AWS_ENDPOINT_URL instead";
+                return Err(Error::Usage(why.to_owned()));
+            }
+            connection.endpoint_url = Some(url);
+        }
+        if connection.names_store() && self.endpoint.is_some() {
+            let why = "--profile and --endpoint-url can't be combined with --endpoint HOST:PORT or ESKER_ENDPOINT; name the store once";
             return Err(Error::Usage(why.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// The S3 port, for what only a gateway can do.
+    pub(super) fn gateway(mut self) -> Result<S3Port, Error> {
+        self.resolve_url()?;
+        if let Some(endpoint) = &self.endpoint {
+            return Err(Error::Usage(format!(
+                "only the S3 port answers this command, and {endpoint} in --endpoint or ESKER_ENDPOINT means a cluster port. {BY_KEYS}"
+            )));
         }
         Ok(S3Port(self.common.connection.client()?))
     }
 
-    pub(super) fn connect(self, host: &Host) -> Result<Session, Error> {
+    fn connect_by_keys(self) -> Result<Session, Error> {
+        let client =
+            self.common.connection.client().map_err(|why| Error::Usage(format!("{why}. {BY_SECRET}")))?;
+        let (endpoint, gateway) = (client.endpoint(), Some(client.clone()));
+        Ok(Session { endpoint, control: Arc::new(S3Port(client)), others: None, gateway })
+    }
+
+    pub(super) fn connect(mut self, host: &Host) -> Result<Session, Error> {
         let usage = |error: &dyn std::fmt::Display| Error::Usage(error.to_string());
-        let found = (host.cluster_credentials)(self.secrets).map_err(Error::Usage)?;
-        if self.common.connection.names_store() && self.endpoint.is_some() {
-            return Err(usage(
-                &"--profile and --endpoint-url can't be combined with --endpoint or ESKER_ENDPOINT",
-            ));
+        self.resolve_url()?;
+        // Before the node's files are read, which this user may not be allowed to do.
+        if self.common.connection.names_store() {
+            return self.connect_by_keys();
         }
-        if self.common.connection.names_store() || (found.secret.is_none() && self.endpoint.is_none()) {
-            let port = self
-                .common
-                .connection
-                .client()
-                .map(S3Port)
-                .map_err(|why| Error::Usage(format!("{why}. {BY_SECRET}")))?;
-            let (endpoint, gateway) = (port.0.endpoint(), Some(port.0.clone()));
-            return Ok(Session { endpoint, control: Arc::new(port), others: None, gateway });
+        let found = (host.cluster_credentials)(self.secrets.clone()).map_err(Error::Usage)?;
+        if found.secret.is_none() && self.endpoint.is_none() {
+            return self.connect_by_keys();
         }
-        let endpoint = self.endpoint.clone().or(self.cluster_address.clone()).or(found.address);
-        let endpoint =
-            endpoint.ok_or_else(|| usage(&"name a node of the cluster with --endpoint HOST:PORT"))?;
-        let missing = "the cluster's secret is missing: give --cluster-secret-file, or set ESKER_CLUSTER_SECRET. Without --endpoint \
-                       the S3 port is asked (AWS_ENDPOINT_URL), with your keys";
+        // No fallback to AWS_ENDPOINT_URL, which may be another store than the secret's.
+        let endpoint = self.endpoint.or(self.cluster_address).or(found.address).ok_or_else(|| {
+            usage(&format!("a cluster's secret is set, so name a node of the cluster with --endpoint HOST:PORT. {BY_KEYS}"))
+        })?;
+        let missing = format!(
+            "the cluster's secret is missing: give --cluster-secret-file, or set ESKER_CLUSTER_SECRET. {BY_KEYS}"
+        );
         let secret = found.secret.ok_or_else(|| usage(&missing))?;
         found
             .warnings

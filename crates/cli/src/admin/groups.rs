@@ -27,6 +27,8 @@ pub(super) struct GroupsArgs {
 
 #[derive(Subcommand)]
 enum GroupsCommand {
+    /// Lists the groups; the default
+    List,
     /// Shows the group that holds a bucket
     Show {
         /// The bucket's name
@@ -60,7 +62,7 @@ fn target(text: &str) -> Result<String, &'static str> {
 
 pub(super) async fn run(port: &S3Port, args: GroupsArgs) -> Result<Report, Error> {
     let request = match args.command {
-        None => Call::ListGroups.request(),
+        None | Some(GroupsCommand::List) => Call::ListGroups.request(),
         Some(GroupsCommand::Show { bucket }) => Call::ListGroups.request().query("bucket", &bucket),
         Some(GroupsCommand::Assign { bucket, to, .. }) => return assign(port, bucket, to).await,
     };

@@ -65,19 +65,21 @@ enum AnyCommand {
 }
 
 pub(crate) const HELP: &str = "\
-Without --endpoint, the node on this machine is asked (ESKER_CLUSTER_ADDRESS, or
-cluster_address in --config).
-Name a node by its id, by the beginning of its id, or by its address.
-
-Without a cluster's secret, the S3 address is asked, with your keys, as the aws command finds them:
-by AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profile in ~/.aws. Root
+Every command works with the S3 address and your keys, as the aws command finds them: by
+AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profile in ~/.aws. Root
 may do everything; a user needs the permission of the same name, such as esker:DrainNode.
+
+If a cluster's secret is set, and no flag gives a URL or a profile, the cluster port is asked
+instead: --endpoint HOST:PORT, or that of the node on this machine (ESKER_CLUSTER_ADDRESS, or
+cluster_address in --config). It answers even if no gateway does, or the keys are lost.
+
+Name a node by its id, by the beginning of its id, or by its address.
 
 Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer, 4 wrong secret or cluster,
 5 no such node. With status --check: 6 problems, 7 only warnings.
 
 Examples:
-  esker admin status                       (a node on its own)
+  esker admin status --endpoint http://10.0.0.1:9000
   ESKER_CLUSTER_SECRET_FILE=/etc/esker/secret esker admin status --endpoint 10.0.0.1:9100
   esker admin node add 10.0.0.4:9100       (that node was started with --await-join)
   esker admin node drain 7f3a";

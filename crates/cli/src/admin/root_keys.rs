@@ -18,6 +18,8 @@ pub(super) struct RootKeys {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Lists root's access keys; the default
+    List,
     /// Ends a pair of root keys on every node, within a second
     Retire {
         /// Its id, or its access key if no other pair has that
@@ -34,7 +36,8 @@ enum Command {
 impl RootKeys {
     /// What can't be reversed about it.
     pub(super) fn consequence(&self) -> Option<String> {
-        self.command.as_ref().map(|command| match command {
+        Some(match self.command.as_ref()? {
+            Command::List => return None,
             Command::Retire { key } => format!("The root key {key} will stop working at once."),
             Command::Reset { .. } => "The present root keys will be replaced by new ones.".to_owned(),
         })
@@ -51,7 +54,7 @@ impl RootKeys {
 
 pub(super) async fn run(session: &Session, RootKeys { command }: RootKeys) -> Result<Report, Error> {
     let request = match command {
-        None => RootKeysRequest::Show,
+        None | Some(Command::List) => RootKeysRequest::Show,
         Some(Command::Retire { key }) => RootKeysRequest::Retire(key),
         Some(Command::Reset { .. }) => RootKeysRequest::Reset,
     };

@@ -48,12 +48,7 @@ pub(super) async fn add(client: &Client, args: &KeyArgs) -> Result<Report, Error
 /// The document that limits a new key.
 async fn policy(client: &Client, args: &KeyArgs) -> Result<Option<String>, Error> {
     if let Some(file) = &args.policy_file {
-        let text = policies::read_file(file)?;
-        // IAM takes an empty document for none, and the key would have no limit.
-        if text.is_empty() {
-            return Err(Error::Usage(format!("{} is empty; it must hold a policy", file.display())));
-        }
-        return Ok(Some(text));
+        return policies::read_file(file, Error::Usage).map(Some);
     }
     let Some(name) = &args.wanted.policy else { return Ok(None) };
     Ok(Some(match policies::choose(client, name, &args.wanted.bucket).await? {

@@ -18,7 +18,6 @@ pub(crate) use groups::{GroupCommand, run as run_group};
 
 use crate::terminal::is_interactive;
 use clap::{ArgGroup, Args, Subcommand};
-use esker_types::units::parse_duration;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -111,7 +110,7 @@ pub(crate) struct KeyArgs {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["policy", "bucket"])]
     policy_file: Option<PathBuf>,
     /// When a service key ends, such as 90d
-    #[arg(long, value_name = "TIME", requires = "service_key", value_parser = lifetime)]
+    #[arg(long, value_name = "TIME", requires = "service_key", value_parser = crate::amounts::time)]
     expires: Option<Duration>,
     /// A name that lists show
     #[arg(long, value_name = "NAME")]
@@ -156,10 +155,6 @@ pub(crate) enum KeyCommand {
 /// A grant's bucket becomes part of an ARN, so it may also be a pattern or a folder.
 fn granted_bucket(text: &str) -> Result<String, String> {
     explicit(text).map(|location| location.to_string())
-}
-
-fn lifetime(text: &str) -> Result<Duration, String> {
-    parse_duration(text).map_err(|error| error.to_string())
 }
 
 #[derive(Subcommand)]

@@ -69,8 +69,16 @@ fn refuse_built_in(name: &str) -> Result<(), Error> {
     }
 }
 
-pub(super) fn read_file(file: &Path) -> Result<String, Error> {
-    text_file::read(file, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))
+/// Refuses an empty file, which IAM would take for no policy. `if_empty` gives the exit code that the command was released with.
+pub(super) fn read_file(file: &Path, if_empty: fn(String) -> Error) -> Result<String, Error> {
+    let text = text_file::read(file, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
+    if text.trim().is_empty() {
+        return Err(if_empty(format!(
+            "{} is empty; it must hold a policy in JSON, such as esker policy show read-only prints",
+            file.display()
+        )));
+    }
+    Ok(text)
 }
 
 /// Creates a policy, or gives an existing one a new document if `may_replace`.
@@ -81,7 +89,7 @@ pub(super) async fn add(
     may_replace: bool,
 ) -> Result<Report, Error> {
     refuse_built_in(name)?;
-    let text = read_file(file)?;
+    let text = read_file(file, Error::Failed)?;
     let document = ("PolicyDocument", text.as_str());
     let (arn, is_new) = match client.iam("CreatePolicy", &[("PolicyName", name), document]).await {
         Ok(reply) => (reply.field("Policy/Arn").to_owned(), true),

@@ -10,6 +10,7 @@ use clap::Subcommand;
 use esker_client::Client;
 use esker_client::api::import::FINISH;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
+use esker_client::api::snapshots::FORK;
 use esker_s3::printable::printable;
 use serde_json::json;
 use std::convert::Infallible;
@@ -29,7 +30,7 @@ pub(crate) enum JobCommand {
         /// Only the jobs of this bucket
         #[arg(long, value_parser = whole_bucket)]
         bucket: Option<String>,
-        /// Also lists jobs that have ended
+        /// Also lists jobs that have ended, and the cluster's routine jobs, which JSON always has
         #[arg(long)]
         all: bool,
     },
@@ -206,8 +207,23 @@ async fn watch(client: &Client, job: Job) -> Result<Job, Error> {
     if job.created.is_none() {
         return Err(Error::Usage(format!("{} is one of the cluster's own jobs, which never end", job.id)));
     }
-    let progress = terminal::progress(job.remaining.map(|left| left + job.changed + job.failed), "done");
+    let progress = match estimate_fork(client, &job).await {
+        Some(total) => terminal::progress(Some(total), "(estimated) done"),
+        None => terminal::progress(job.remaining.map(|left| left + job.changed + job.failed), "done"),
+    };
     follow(client, job, |job| progress.set_position(job.changed + job.failed)).await
+}
+
+/// How many objects a fork's source has now. Counting those of its moment would take a second pass over them, and usage is
+/// known only for buckets and their top-level folders.
+async fn estimate_fork(client: &Client, job: &Job) -> Option<u64> {
+    let source = job.parameters.get("of").filter(|_| job.kind == FORK && std::io::stderr().is_terminal())?;
+    let usage = crate::usage::of(client, source).await.ok().filter(|usage| !usage.counting)?;
+    let held = match job.parameters.get("prefix").filter(|prefix| !prefix.is_empty()) {
+        Some(prefix) => usage.prefixes.iter().find(|folder| folder.prefix == *prefix)?.held,
+        None => usage.total,
+    };
+    Some(held.current.count).filter(|count| *count > 0)
 }
 
 /// Waits until a job stops running, across elections and restarts. `observe` gets each state of the running job.
@@ -256,7 +272,7 @@ async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result
     let all = read_all(client, bucket, with_ended).await?;
     let mut rows = table(&["JOB", "STATE", "CHANGED", "FAILED", "REMAINING", "STARTED", "SUBJECT"]);
     align_right(&mut rows, &[2, 3, 4]);
-    for job in &all.jobs {
+    for job in all.jobs.iter().filter(|job| with_ended || !is_routine(job)) {
         let cells = [
             Some(job.id.clone()),
             Some(state(job)),
@@ -268,12 +284,18 @@ async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result
         ];
         rows.add_row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
     }
-    let mut text = if all.jobs.is_empty() { "no jobs\n".to_owned() } else { rows.trim_fmt() + "\n" };
+    let mut text = if rows.is_empty() { "no jobs\n".to_owned() } else { rows.trim_fmt() + "\n" };
     for job in all.jobs.iter().filter(|job| job.is_failing()) {
         let error = printable(job.reason.as_deref().unwrap_or_default());
         let _ = writeln!(text, "the {} from {} fails: {error}", job.kind, printable(&job.subject()));
     }
     Ok(Report::new(text, &json!({ "jobs": all.jobs })))
+}
+
+/// Whether it is one of the cluster's own jobs, and has nothing to report. A store in use always has garbage waiting.
+fn is_routine(job: &Job) -> bool {
+    let has_backlog = job.remaining.is_some_and(|left| left > 0) && job.kind != "garbage";
+    job.id == job.kind && job.state == JobStatus::Running && job.reason.is_none() && !has_backlog
 }
 
 /// The cluster's own jobs keep no counts.
@@ -347,6 +369,25 @@ mod tests {
         let replies = [(500, "InternalError"), (502, ""), (503, "ServiceUnavailable"), (504, "")];
         for error in replies.into_iter().map(|(status, code)| refused(status, code)).chain([silent]) {
             assert!(!allows_fallback(&error) && warns(error.clone()), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn the_clusters_own_jobs_are_listed_when_they_need_attention() {
+        let own = |kind: &str, left| Job {
+            id: kind.to_owned(),
+            kind: kind.to_owned(),
+            remaining: Some(left),
+            ..Job::default()
+        };
+        assert!(is_routine(&own("garbage", 9)) && is_routine(&own("repair", 0)));
+        for job in [
+            own("repair", 1),
+            Job { state: JobStatus::Paused, ..own("coding", 0) },
+            Job { reason: Some("a schedule is paused".to_owned()), ..own("snapshots", 0) },
+            Job { id: "mirror:photos".to_owned(), ..own("mirror", 0) },
+        ] {
+            assert!(!is_routine(&job), "{job:?}");
         }
     }
 

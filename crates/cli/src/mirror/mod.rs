@@ -14,7 +14,6 @@ use crate::{Error, job};
 use clap::{Args, Subcommand};
 use esker_client::Client;
 use esker_client::api::mirrors::{Keep, Mirror, MirrorList, MirrorOptions, VERIFY};
-use esker_types::units::parse_bytes;
 use serde_json::json;
 
 pub(crate) const HELP: &str = "\
@@ -31,7 +30,6 @@ Examples:
 #[derive(Subcommand)]
 pub(crate) enum MirrorCommand {
     /// Creates a bucket that mirrors a bucket of another cluster
-    #[command(alias = "create")]
     Add {
         /// The target that leads to the other cluster, and the bucket there
         #[arg(value_name = "TARGET/BUCKET")]
@@ -109,7 +107,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "TIME", value_parser = keep)]
     keep_removed: Option<Keep>,
     /// Most bytes that a mirror fetches in a second, such as 50MiB; 0 for no limit
-    #[arg(long, value_name = "BYTES", value_parser = parse_bytes)]
+    #[arg(long, value_name = "BYTES", value_parser = crate::amounts::size)]
     rate: Option<u64>,
 }
 

@@ -37,7 +37,7 @@ Examples:
 #[derive(Subcommand)]
 pub(crate) enum SnapshotCommand {
     /// Takes a snapshot of a bucket
-    #[command(alias = "create")]
+    #[command(alias = "add")]
     Take {
         #[command(flatten)]
         named: Named,
@@ -72,7 +72,7 @@ pub(crate) enum SnapshotCommand {
         yes: bool,
     },
     /// Drops a snapshot, and releases the removed versions that only it keeps
-    #[command(alias = "delete", alias = "remove", alias = "rm")]
+    #[command(alias = "remove")]
     Drop {
         #[command(flatten)]
         named: Named,
@@ -148,8 +148,9 @@ pub(crate) fn seconds(text: &str) -> Result<u32, String> {
         .filter(|time| time.subsec_nanos() == 0 && text.ends_with(char::is_alphabetic));
     let seconds = time.and_then(|time| u32::try_from(time.as_secs()).ok());
     let seconds = seconds.filter(|seconds| (1..=PERIOD_SECONDS_MAX).contains(seconds));
-    seconds
-        .ok_or_else(|| "write a number and its unit, such as 90s, 15m, 12h or 30d, up to 36500d".to_owned())
+    seconds.ok_or_else(|| {
+        "write a number and its unit, such as 90s, 15m, 12h, 30d or 2w, up to 36500d".to_owned()
+    })
 }
 
 /// Carries out `esker snapshot`.

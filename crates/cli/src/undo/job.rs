@@ -16,6 +16,7 @@ use esker_s3::printable::printable;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Verb {
+    #[value(aliases = crate::grammar::LIST.iter().copied())]
     List,
     Watch,
     Pause,

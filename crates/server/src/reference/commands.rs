@@ -12,14 +12,19 @@ All commands of `esker`. `cargo xtask docs` writes this page from the program's 
 
 - **The store and your keys** are found [as the `aws` command finds them](users.md). `--endpoint-url URL` and `--profile NAME`
   override the environment.
-- **Ports:** `--endpoint-url` and `bench --endpoint` name the S3 port, `health --address` the console's, and `admin --endpoint` the
-  cluster's.
+- **Ports:** `--endpoint-url URL`, or `--endpoint URL`, names the S3 port, where all of `admin` works too. `health --address` names the
+  console's, and `admin --endpoint HOST:PORT` the cluster's.
+- **Verbs** have the same aliases everywhere: `add` and `create`; `list` and `ls`; `show`, `status` and `info`; `remove`, `rm` and
+  `delete`. A moment is `--at` or `--to`.
+- **A time** has the unit `s`, `m`, `h`, `d` or `w`, or its word: `90s`, `30days`, `'2 weeks'`.
 - **A bucket** is `BUCKET` or `s3://BUCKET`, and a part of one is `[s3://]BUCKET/PREFIX`. A command that acts on a whole bucket
   refuses a prefix. End a prefix with `/` to select one folder.
 - **`--json`** prints the result as one JSON document on standard output; `esker diff` and `esker changes` print one on each line.
   Prompts, progress and errors go to standard error. A command that fails prints a document only if it has a result, such as
   the keys that an undo skipped. Later releases only add members. Every command takes it, except `server`,
   `completions` and `bench`, whose `--json` names a file.
+- **JSON members** are in camelCase, with times in ISO 8601 and sizes in bytes. Some older documents, such as those of `admin` and
+  `usage`, are in snake_case; they stay so, also in the members that they gain.
 - **`--yes`** skips the confirmation, and is required without a terminal, except by [these commands](protection.md#commands-that-ask-first).
   **`--detach`** returns once a job has started.
 - **Exit codes** are 0 done, 1 refused or failed, 2 wrong usage, 3 no answer. `esker admin` adds 4 for a wrong secret or
@@ -111,6 +116,29 @@ fn the_page_of_commands_is_what_the_program_takes() {
 #[test]
 fn the_command_line_is_consistent() {
     crate::command().debug_assert();
+}
+
+/// Checks the aliases at and below a command, and returns how many commands have some.
+fn check_aliases(command: &Command) -> usize {
+    for arg in command.get_arguments().filter(|arg| !arg.is_positional() && values(arg) == "MOMENT") {
+        let mut flags = arg.get_all_aliases().unwrap_or_default();
+        flags.extend(arg.get_long());
+        assert!(flags.contains(&"at") && flags.contains(&"to"), "{command}: {flags:?}");
+    }
+    let mut count = 0;
+    for verbs in esker_cli::grammar::VERBS {
+        let meant: Vec<_> =
+            verbs.iter().map(|verb| command.find_subcommand(verb).map(Command::get_name)).collect();
+        assert!(meant.iter().all(|name| *name == meant[0]), "{command}: {verbs:?} mean {meant:?}");
+        count += usize::from(meant[0].is_some());
+    }
+    count + command.get_subcommands().map(check_aliases).sum::<usize>()
+}
+
+#[test]
+fn all_spellings_of_a_verb_mean_the_same_everywhere() {
+    assert!(check_aliases(&crate::command()) > 50);
+    assert!(esker_cli::grammar::VERBS.concat().iter().all(|verb| HEAD.contains(&format!("`{verb}`"))));
 }
 
 /// The arguments that have the id of a global one above them. Clap would give their value to both.
