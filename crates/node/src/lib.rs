@@ -17,6 +17,7 @@ mod damaged_marker;
 mod directory;
 pub mod disks;
 pub mod diverged;
+mod engine_watch;
 pub mod first_code;
 pub mod forming;
 pub mod hooks;

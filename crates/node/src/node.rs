@@ -373,15 +373,8 @@ impl Local {
             host.start(stores, index, known_nodes).await?;
         }
         damaged_index::forget(index, &unjoined_node.dir).await?;
-        // A replica watches its own engine, but a blob index may have no replica beside it.
-        let engine_watch = engine.as_ref().filter(|_| storage.is_some()).map(|engine| {
-            let (failed, failure) =
-                (esker_metadata::engine_failure(Arc::downgrade(engine)), host.failure.clone());
-            AbortOnDropHandle::new(tokio::spawn(async move {
-                let why = failed.await;
-                failure.send_modify(|failure| _ = failure.get_or_insert_with(|| why.to_owned()));
-            }))
-        });
+        let engine_watch =
+            engine.as_ref().map(|engine| crate::engine_watch::start(engine, host.failure.clone()));
         Ok(Local { host, engine, scrub, engine_watch, storage, has_others: !others.is_empty() })
     }
 }

@@ -30,6 +30,8 @@ pub(crate) struct Stores {
 pub(crate) struct Running {
     /// Before the node, so that its end is not reported as a failure.
     watchers: AbortOnDropHandle<()>,
+    /// None for the shared engine, which the node watches.
+    _engine_watch: Option<AbortOnDropHandle<()>>,
     node: MetadataNode,
     serving: Arc<Serving>,
     stores: Stores,
@@ -105,7 +107,11 @@ impl ReplicaHost {
             clock: handle.group_clock(),
             handle,
         });
-        *self.running() = Some(Running { watchers, node, serving, stores });
+        let watch = self
+            .shared_engine
+            .is_none()
+            .then(|| crate::engine_watch::start(&stores.engine, self.failure.clone()));
+        *self.running() = Some(Running { watchers, _engine_watch: watch, node, serving, stores });
         Ok(())
     }
 

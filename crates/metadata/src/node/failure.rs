@@ -1,9 +1,7 @@
 //! Notices that a replica has failed for good.
 
-use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::sync::Arc;
 
-use esker_kv::Engine;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::Fatal;
@@ -14,24 +12,11 @@ use crate::node::Group;
 const DIVERGED: &str = "this node has acknowledged writes that the cluster's leader lacks, probably because another node was \
                         restored from a machine's backup. A restart does not help: keep this node stopped, save them with \
                         `esker salvage`, and then replace it";
-const CLOSED: &str =
-    "the index failed to write to its disk; the log above has the cause. Start the node again";
-const ENGINE_CHECK_INTERVAL: Duration = Duration::from_secs(3);
-
-/// Ends when the engine is closed and has room to be opened again. An idle node would otherwise look healthy until its next
-/// write. Without room, it reports a full disk, and still serves reads. Returns the message for the operator.
-pub async fn engine_failure(engine: Weak<dyn Engine>) -> &'static str {
-    while !engine.upgrade().is_some_and(|engine| engine.is_closed() && engine.spare_bytes() > 0) {
-        tokio::time::sleep(ENGINE_CHECK_INTERVAL).await;
-    }
-    CLOSED
-}
 
 /// Watches a replica until it stops, and reports the failure unless it was asked to stop.
 pub(super) async fn follow(group: Arc<Group>, failure: watch::Sender<Option<String>>) {
     let (mut observer, mut server) = (group.observe(), group.raft().server_metrics());
     let (id, diverged) = (group.id(), group.lost_entries().diverged.clone());
-    let engine = Arc::downgrade(group.rows().engine());
     // The sender of the metrics lives in openraft's core, so holding the group here would keep nothing alive but
     // itself; still, a stopped node should drop its rows at once.
     drop(group);
@@ -40,15 +25,14 @@ pub(super) async fn follow(group: Arc<Group>, failure: watch::Sender<Option<Stri
         while server.borrow_and_update().state != ServerState::Shutdown && server.changed().await.is_ok() {}
         observer.wait(|metrics| metrics.running_state.clone().err()).await
     };
-    let fail = |why: &str| {
-        tracing::error!(group = id.0, "{why}");
-        failure.send_replace(Some(format!("group {}: {why}", id.0)));
-    };
     let stopped = tokio::select! {
         biased;
-        () = diverged.cancelled() => return fail(DIVERGED),
+        () = diverged.cancelled() => {
+            tracing::error!(group = id.0, "{DIVERGED}");
+            failure.send_replace(Some(format!("group {}: {DIVERGED}", id.0)));
+            return;
+        }
         stopped = stopped => stopped,
-        why = engine_failure(engine) => return fail(why),
     };
     // If openraft's core is gone without an error, it panicked.
     let error = stopped.unwrap_or(Fatal::Panicked);

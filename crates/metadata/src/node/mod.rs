@@ -27,7 +27,6 @@ pub(crate) mod telemetry;
 mod timekeeping;
 
 pub(crate) use directory::Listing;
-pub use failure::engine_failure;
 pub(crate) use group::{Group, NotDone, Trace};
 pub use handle::MetadataHandle;
 pub use history::HistoryError;
