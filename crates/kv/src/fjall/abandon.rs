@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, MutexGuard};
+use std::time::{Duration, Instant};
 
 use fjall::AbstractTree as _;
 use lsm_tree::TableId;
@@ -17,10 +18,14 @@ use super::background::Background;
 use super::error::fjall_error;
 use super::layout::Layout;
 use super::reclaim::owns_merges;
+use super::room::Claim;
 use super::table_files::{manifest_number, numbered};
+use super::upkeep::now;
 use crate::{KvError, files};
 
 const CHECK_EVERY_BYTES: usize = 256 << 10;
+/// A filter is not shown tombstones. Only the time between two rows tells that many were written.
+const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
 thread_local! {
     /// Only merges that this thread runs through [`RoomWatch::during`] are watched. An error on fjall's thread is fatal.
@@ -33,21 +38,25 @@ pub(super) struct RoomWatch {
     path: PathBuf,
     floor_bytes: u64,
     unchecked_bytes: usize,
+    checked_at: Option<Instant>,
 }
 
 impl RoomWatch {
-    pub(super) fn new(store: &Background) -> RoomWatch {
-        RoomWatch { path: store.path.clone(), floor_bytes: store.room().vital_bytes(), unchecked_bytes: 0 }
+    pub(super) fn new(store: &Background, claim: &Claim) -> RoomWatch {
+        let floor_bytes = if claim.is_tiny() { 0 } else { store.room().vital_bytes() };
+        RoomWatch { path: store.path.clone(), floor_bytes, ..RoomWatch::default() }
     }
 
     /// Call this before each row is written.
     pub(super) fn admit(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         self.unchecked_bytes += key.len() + value.len();
-        if self.floor_bytes > 0 && self.unchecked_bytes >= CHECK_EVERY_BYTES {
+        let is_stale = || self.checked_at.is_none_or(|at| now() - at >= CHECK_INTERVAL);
+        if self.floor_bytes > 0 && (self.unchecked_bytes >= CHECK_EVERY_BYTES || is_stale()) {
             self.unchecked_bytes = 0;
             if files::free_bytes(&self.path).is_ok_and(|free| free < self.floor_bytes) {
                 return Err(ErrorKind::StorageFull.into());
             }
+            self.checked_at = Some(now());
         }
         Ok(())
     }
@@ -130,5 +139,36 @@ impl<'a> Attempt<'a> {
             "the index ran out of room to {doing}, and will try again; free some space on this disk"
         );
         Ok(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lsm_tree::compaction::PullDown;
+
+    use super::*;
+    use crate::Options;
+    use crate::fjall::recover::{create_options, open_database};
+
+    #[test]
+    fn a_merge_of_many_tombstones_and_few_rows_is_watched() {
+        let dir = tempfile::tempdir().unwrap();
+        let db = open_database(dir.path(), &Options::default()).unwrap();
+        let space = db.keyspace("rows", create_options).unwrap();
+        for key in 0..200_000_u32 {
+            match key % 1000 {
+                0 => space.tree.insert(key.to_be_bytes(), "", db.supervisor.seqno.next()),
+                _ => space.tree.remove(key.to_be_bytes(), db.supervisor.seqno.next()),
+            };
+        }
+        space.tree.rotate_memtable();
+        space.tree.flush(&space.tree.get_flush_lock(), 0).unwrap();
+        let path = dir.path().to_owned();
+        let watch = RoomWatch { path, floor_bytes: u64::MAX, unchecked_bytes: 0, checked_at: Some(now()) };
+        let merged = watch.during(|| space.tree.compact(Arc::new(PullDown(0, 0)), 0));
+        assert!(is_lack_of_room(&merged.unwrap_err()));
+        let tables = numbered(&space.tree.tree_config().path.join("tables")).unwrap();
+        let written = tables.last_key_value().unwrap().1.metadata().unwrap().len();
+        assert!(written < space.tree.disk_space() / 2, "{written}");
     }
 }

@@ -13,7 +13,7 @@ use lsm_tree::{SeqNo, Table, TableId};
 use super::abandon::{Attempt, RoomWatch};
 use super::background::{Background, OPTIONAL_RUNS_MAX};
 use super::layout::{Layout, row_bytes, size};
-use super::reclaim::{is_worthwhile, report};
+use super::reclaim::{DeadShare, report};
 use crate::KvError;
 
 /// The tables of level zero, and the sequence number below which their superseded rows are dropped.
@@ -45,14 +45,19 @@ impl Fold {
         let Some(kept) = self.counted.get_or_insert_with(|| (input, count())).1 else { return Ok(0) };
         let bytes = size(layout.level_zero());
         let freed = bytes.saturating_sub(kept);
-        if runs < OPTIONAL_RUNS_MAX && !is_worthwhile(freed, bytes) {
+        if runs < OPTIONAL_RUNS_MAX && !DeadShare::USUAL.is_worthwhile(freed, bytes) {
             return Ok(0);
         }
-        let Some(_claim) = store.room().claim(kept + kept / 8) else { return Ok(0) };
+        let Some(claim) = store.room().claim(kept + kept / 8) else { return Ok(0) };
         store.write_out.grows(space);
-        let folded = RoomWatch::new(store).during(|| tree.compact(Arc::new(PullDown(0, 0)), collectable));
+        let folded =
+            RoomWatch::new(store, &claim).during(|| tree.compact(Arc::new(PullDown(0, 0)), collectable));
         drop(flushes);
-        Ok(if attempt.end("merge tables", folded)? { freed } else { 0 })
+        if !attempt.end("merge tables", folded)? {
+            return Ok(0);
+        }
+        tracing::info!(path = %store.path.display(), runs, freed, "the index is short of room, and merged only its newest tables");
+        Ok(freed)
     }
 }
 

@@ -112,14 +112,12 @@ fn merge(store: &Background, space: &fjall::Keyspace) -> Result<bool, KvError> {
     // Indexes and filters come on top of the rows.
     let claim = store.room().claim(input_bytes + input_bytes / 8);
     store.budget.set_starved(space, claim.is_none());
-    if claim.is_none() {
-        return Ok(false);
-    }
+    let Some(claim) = claim else { return Ok(false) };
     let collectable = store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
     let compact = || space.tree.compact(strategy(store.budget.table_bytes), collectable);
     match Attempt::begin(store, space) {
         Some(attempt) => {
-            let is_done = attempt.end(DOING, RoomWatch::new(store).during(compact))?;
+            let is_done = attempt.end(DOING, RoomWatch::new(store, &claim).during(compact))?;
             store.budget.set_starved(space, !is_done);
         }
         None => compact().map_err(|error| fjall_error(DOING, error.into()))?,

@@ -13,17 +13,13 @@ use super::background::Background;
 use super::error::fjall_error;
 use super::fold::Fold;
 use super::layout::{Layout, first_key, size};
-use super::merging::only_moves;
+use super::merging::{FIRST_LEVEL_TABLES, only_moves};
 use super::rewrite::Rewrite;
-use super::room::{RUNS_MAX, Room};
+use super::room::{Claim, RUNS_MAX, Room};
 use super::survey::{DeadBytes, Survey, Tombstones};
 use crate::KvError;
 
 const DOING: &str = "free the space of deleted rows";
-/// A table is rewritten when one in so many of its bytes is dead, so that freeing a byte takes about three of writing at most.
-const DEAD_SHARE: u64 = 4;
-/// The same for the exact count. It is more lenient, so that a table near the limit isn't read again and again.
-const EXACT_DEAD_SHARE: u64 = 8;
 /// Less is not worth the syncs.
 const DEAD_BYTES_MIN: u64 = 64 << 10;
 /// Bounds on one rewrite, for which flushes wait. A major compaction makes tables of 64 MB.
@@ -34,6 +30,35 @@ const REWRITE_TABLES_MAX: usize = 64;
 const LEVEL_ZERO_BYTES_MAX: u64 = 128 << 20;
 const LEVEL_ZERO_TABLES_MAX: usize = 200;
 const LEVEL_ZERO_RUNS_MAX: usize = 12;
+
+/// A table is rewritten when one in so many of its bytes is dead.
+#[derive(Clone, Copy)]
+pub(super) struct DeadShare(u64);
+
+impl DeadShare {
+    /// Freeing a byte takes about three of writing at most.
+    pub(super) const USUAL: DeadShare = DeadShare(4);
+    /// For a disk near its reserve, where scattered deletions must free space, too.
+    const SMALL: DeadShare = DeadShare(16);
+
+    /// The small share applies only while there is room to merge the copies. They would otherwise fill level zero, and keep out
+    /// the rewrites that free more.
+    fn of(store: &Background, layout: &Layout) -> DeadShare {
+        let (room, level_bytes) = (store.room(), store.budget.table_bytes * u64::from(FIRST_LEVEL_TABLES));
+        let merge_bytes = size(layout.level_zero()).max(level_bytes) + level_bytes;
+        let can_merge = room.spare_bytes() >= merge_bytes + merge_bytes / 4;
+        if room.is_tight() && can_merge { DeadShare::SMALL } else { DeadShare::USUAL }
+    }
+
+    pub(super) fn is_worthwhile(self, dead_bytes: u64, bytes: u64) -> bool {
+        dead_bytes >= DEAD_BYTES_MIN.max(bytes / self.0)
+    }
+
+    /// What the exact count must find. It is more lenient, so that a table near the limit isn't read again and again.
+    fn exact_min(self, bytes: u64) -> u64 {
+        bytes / (2 * self.0)
+    }
+}
 
 /// What a step did.
 #[derive(Debug, PartialEq, Eq)]
@@ -48,9 +73,9 @@ pub(super) enum Progress {
 
 /// Why a table was read and left alone.
 enum Deferral {
-    /// Too few of its rows are dead. It is read again when the estimate has changed from this one.
-    TooAlive { estimate: u64 },
-    /// The same, or when its live rows fit on the disk.
+    /// Too few of its rows are dead. It is read again when the estimate has changed from this one, or a smaller share will do.
+    TooAlive { estimate: u64, share: DeadShare },
+    /// It is read again when the estimate has changed, or when its live rows fit on the disk.
     NoRoom { estimate: u64, live_bytes: u64 },
     /// It is not read again: the next merge or restart decides.
     Unreadable,
@@ -78,12 +103,14 @@ impl Reclaimer {
     }
 
     /// The bytes of tables that would be worth a rewrite once the memtable's tombstones are flushed.
-    pub(super) fn awaiting_flush(&self, space: &fjall::Keyspace) -> u64 {
+    pub(super) fn awaiting_flush(&self, store: &Background, space: &fjall::Keyspace) -> u64 {
         let layout = Layout::of(&space.tree);
+        let share = DeadShare::of(store, &layout);
         let flushed = self.survey.dead_bytes(&layout, Tombstones::Flushed);
         let all = self.survey.dead_bytes(&layout, Tombstones::All);
         let unflushed = |table: &Table| {
-            let dead = all.get(&table.id()).copied().filter(|dead| is_worthwhile(*dead, size([table])))?;
+            let dead =
+                all.get(&table.id()).copied().filter(|dead| share.is_worthwhile(*dead, size([table])))?;
             Some(dead.saturating_sub(flushed.get(&table.id()).copied().unwrap_or_default()))
         };
         layout.tables().filter_map(unflushed).sum()
@@ -99,13 +126,13 @@ impl Reclaimer {
             dead.contains_key(id)
                 || matches!(why, Deferral::Unreadable) && layout.tables().any(|table| table.id() == *id)
         });
-        let room = store.room();
+        let (room, share) = (store.room(), DeadShare::of(store, &layout));
         // Commits don't wait for a starved merge, and rewrites make room for it.
         let runs_max = if store.budget.is_starved(space) { RUNS_MAX } else { LEVEL_ZERO_RUNS_MAX };
         let has_run = space.tree.l0_run_count() < runs_max;
         let fits = |live_bytes| (has_run || live_bytes == 0) && fits(&layout, room, live_bytes);
         let Some((id, rewrite, estimate)) =
-            self.choose(&layout, &dead, fits).filter(|_| fits(0) && owns_merges(space, &layout))
+            self.choose(&layout, &dead, share, fits).filter(|_| fits(0) && owns_merges(space, &layout))
         else {
             let has_read = self.survey.read_next_table(&layout).unwrap_or_else(|error| {
                 report(store, space, error);
@@ -113,24 +140,28 @@ impl Reclaimer {
             });
             return Ok(if has_read { Progress::Read } else { Progress::None });
         };
-        let bytes = size(&rewrite.tables);
-        let counted = rewrite.live_bytes(&layout);
-        let claim = counted.as_ref().ok().filter(|live| fits(**live)).and_then(|live| room.claim(*live));
-        let deferral = match counted {
-            Ok(live_bytes) if bytes.saturating_sub(live_bytes) < bytes / EXACT_DEAD_SHARE => {
-                Deferral::TooAlive { estimate }
-            }
-            Ok(live_bytes) if claim.is_none() => Deferral::NoRoom { estimate, live_bytes },
-            Ok(live_bytes) => match replace(store, space, &rewrite, live_bytes)? {
-                Ok(progress) => {
-                    if matches!(progress, Progress::Freed(_)) {
-                        self.survey.forget(&rewrite.tables);
+        let counted = rewrite.count_bytes(&layout);
+        let claim = counted
+            .as_ref()
+            .ok()
+            .filter(|(live, _)| fits(*live))
+            .and_then(|(live, _)| room.claim(live + live / 8));
+        let too_alive = Deferral::TooAlive { estimate, share };
+        let deferral = match (counted, claim) {
+            (Ok((live_bytes, bytes)), _) if bytes - live_bytes < share.exact_min(bytes) => too_alive,
+            (Ok((live_bytes, _)), None) => Deferral::NoRoom { estimate, live_bytes },
+            (Ok((live_bytes, _)), Some(claim)) => {
+                match replace(store, space, &rewrite, live_bytes, &claim)? {
+                    Ok(progress) => {
+                        if matches!(progress, Progress::Freed(_)) {
+                            self.survey.forget(&rewrite.tables);
+                        }
+                        return Ok(progress);
                     }
-                    return Ok(progress);
+                    Err(error) => failed(store, space, error, too_alive),
                 }
-                Err(error) => failed(store, space, error, estimate),
-            },
-            Err(error) => failed(store, space, error, estimate),
+            }
+            (Err(error), _) => failed(store, space, error, too_alive),
         };
         self.deferred.insert(id, deferral);
         Ok(Progress::Read)
@@ -142,26 +173,29 @@ impl Reclaimer {
         &self,
         layout: &Layout,
         dead: &DeadBytes,
+        share: DeadShare,
         fits: impl Fn(u64) -> bool,
     ) -> Option<(TableId, Rewrite, u64)> {
         let dead_in = |table: &Table| dead.get(&table.id()).copied().unwrap_or_default();
         let mut tables: Vec<&Table> =
-            layout.tables().filter(|table| is_worthwhile(dead_in(table), size([*table]))).collect();
+            layout.tables().filter(|table| share.is_worthwhile(dead_in(table), size([*table]))).collect();
         tables.sort_by_key(|table| first_key(table).to_vec());
         tables.into_iter().find_map(|table| {
             let rewrite = Rewrite::of(layout, table);
             let (estimate, bytes) = (rewrite.tables.iter().map(dead_in).sum::<u64>(), size(&rewrite.tables));
-            let has_changed = |before: u64| estimate.abs_diff(before) > bytes / (2 * EXACT_DEAD_SHARE);
+            let has_changed = |before: u64| estimate.abs_diff(before) > share.exact_min(bytes) / 2;
             let is_due = match self.deferred.get(&table.id()) {
                 None => true,
-                Some(Deferral::TooAlive { estimate }) => has_changed(*estimate),
+                Some(Deferral::TooAlive { estimate, share: before }) => {
+                    has_changed(*estimate) || share.0 > before.0
+                }
                 Some(Deferral::NoRoom { estimate, live_bytes }) => {
                     has_changed(*estimate) || fits(*live_bytes)
                 }
                 Some(Deferral::Unreadable) => false,
             };
             let is_bounded = bytes <= REWRITE_BYTES_MAX && rewrite.tables.len() <= REWRITE_TABLES_MAX;
-            (is_due && is_bounded && is_worthwhile(estimate, bytes)).then_some((
+            (is_due && is_bounded && share.is_worthwhile(estimate, bytes)).then_some((
                 table.id(),
                 rewrite,
                 estimate,
@@ -170,16 +204,12 @@ impl Reclaimer {
     }
 }
 
-pub(super) fn is_worthwhile(dead_bytes: u64, bytes: u64) -> bool {
-    dead_bytes >= DEAD_BYTES_MIN.max(bytes / DEAD_SHARE)
-}
-
-/// Whether there is room for a rewrite that keeps so many bytes. It takes half of the free space at most, since others write, too.
+/// Whether there is room for a rewrite that keeps so many bytes. Indexes and filters come on top of them.
 fn fits(layout: &Layout, room: Room, live_bytes: u64) -> bool {
     if live_bytes == 0 {
         return room.has_floor();
     }
-    live_bytes <= room.spare_bytes() / 2
+    live_bytes + live_bytes / 8 <= room.spare_bytes()
         && size(layout.level_zero()) + live_bytes <= LEVEL_ZERO_BYTES_MAX.max(room.spare_bytes())
         && layout.level_zero().count() < LEVEL_ZERO_TABLES_MAX
 }
@@ -199,6 +229,7 @@ fn replace(
     space: &fjall::Keyspace,
     rewrite: &Rewrite,
     live_bytes: u64,
+    claim: &Claim,
 ) -> Result<lsm_tree::Result<Progress>, KvError> {
     let tree = &space.tree;
     let Some(attempt) = Attempt::begin(store, space) else { return Ok(Ok(Progress::Read)) };
@@ -211,7 +242,7 @@ fn replace(
         Ok(())
     } else {
         store.write_out.grows(space);
-        match rewrite.copy(tree, &layout, RoomWatch::new(store)) {
+        match rewrite.copy(tree, &layout, RoomWatch::new(store, claim)) {
             Err(error) if !is_lack_of_room(&error) => return Ok(Err(error)),
             copied => copied.and_then(|copy| Rewrite::add(tree, copy)),
         }
@@ -226,12 +257,13 @@ fn replace(
     Ok(Ok(Progress::Freed(bytes.saturating_sub(live_bytes))))
 }
 
-fn failed(store: &Background, space: &fjall::Keyspace, error: lsm_tree::Error, estimate: u64) -> Deferral {
-    if report(store, space, error).is_damage() {
-        Deferral::Unreadable
-    } else {
-        Deferral::TooAlive { estimate }
-    }
+fn failed(
+    store: &Background,
+    space: &fjall::Keyspace,
+    error: lsm_tree::Error,
+    otherwise: Deferral,
+) -> Deferral {
+    if report(store, space, error).is_damage() { Deferral::Unreadable } else { otherwise }
 }
 
 pub(super) fn report(store: &Background, space: &fjall::Keyspace, error: lsm_tree::Error) -> KvError {

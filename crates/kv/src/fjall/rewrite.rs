@@ -44,14 +44,15 @@ impl Rewrite {
         })
     }
 
-    /// The size of the rows that must be kept.
-    pub(super) fn live_bytes(&self, layout: &Layout) -> lsm_tree::Result<u64> {
-        let mut bytes = 0;
-        self.for_each_live(layout, |row| {
-            bytes += row_bytes(&row);
+    /// The sizes of the rows that must be kept, and of all rows. The files' sizes are no measure for either: indexes and
+    /// filters add to them, and common prefixes are stored once.
+    pub(super) fn count_bytes(&self, layout: &Layout) -> lsm_tree::Result<(u64, u64)> {
+        let mut live = 0;
+        let all = self.for_each_live(layout, |row| {
+            live += row_bytes(&row);
             Ok(())
         })?;
-        Ok(bytes)
+        Ok((live, all))
     }
 
     /// Writes the live rows to a table that is not part of the tree yet. A failure leaves no file.
@@ -69,7 +70,7 @@ impl Rewrite {
             watch.admit(&row.key.user_key, &row.value)?;
             writer.write(row)
         });
-        let copied = written.and_then(|()| {
+        let copied = written.and_then(|_| {
             writer.write(self.anchor(layout)?)?;
             let (_, checksum) = writer.finish()?.ok_or(lsm_tree::Error::Unrecoverable)?;
             let (cache, descriptors) = (Arc::clone(&config.cache), config.descriptor_table.clone());
@@ -102,16 +103,19 @@ impl Rewrite {
         Ok(InternalValue::new_tombstone(key, seqno))
     }
 
+    /// Returns the size of all rows, live or not.
     fn for_each_live(
         &self,
         layout: &Layout,
         mut visit: impl FnMut(InternalValue) -> lsm_tree::Result<()>,
-    ) -> lsm_tree::Result<()> {
+    ) -> lsm_tree::Result<u64> {
+        let mut bytes = 0;
         let scans = self.tables.iter().map(Table::scan).collect::<Result<_, _>>()?;
         let mut previous: Option<Slice> = None;
         // In key order, and the newest row of each key first.
         for row in Merger::new(scans) {
             let row = row?;
+            bytes += row_bytes(&row);
             let key = &row.key.user_key;
             if previous.replace(key.clone()).is_some_and(|previous| previous == *key) {
                 continue;
@@ -121,7 +125,7 @@ impl Rewrite {
                 visit(row)?;
             }
         }
-        Ok(())
+        Ok(bytes)
     }
 }
 
@@ -198,7 +202,7 @@ mod tests {
                     return;
                 }
                 let rewrite = Rewrite::of(&layout, tables[index.index(tables.len())]);
-                if rewrite.live_bytes(&layout).unwrap() > 0 {
+                if rewrite.count_bytes(&layout).unwrap().0 > 0 {
                     Rewrite::add(tree, rewrite.copy(tree, &layout, RoomWatch::default()).unwrap()).unwrap();
                 }
                 if matches!(step, Step::Rewrite(_)) {

@@ -12,6 +12,8 @@ use crate::{Options, Reserve, files, scale_to_disk};
 
 /// Enough for the small files that any change of tables writes, in bytes.
 const FLOOR_BYTES: u64 = 512 << 10;
+/// The floor is there for merges up to this size, such as those of the adapter's own rows.
+const TINY_BYTES: u64 = FLOOR_BYTES / 4;
 /// Smaller memtables and tables would cost more in syncs than they save in space.
 const SCALED_BYTES_MIN: u64 = 1 << 20;
 /// While its merge waits for room, level zero gets more runs than this only from work that frees space.
@@ -130,6 +132,11 @@ impl Room {
         self.free_bytes < self.reserve.0 / 2
     }
 
+    /// Whether the disk is low, and so many bytes would make a difference.
+    pub(super) fn misses(self, bytes: u64) -> bool {
+        self.is_low() && bytes >= (self.free_bytes / 4).max(FLOOR_BYTES)
+    }
+
     /// Whether the disk is near enough to its reserve that freeing space comes before speed.
     pub(super) fn is_tight(self) -> bool {
         self.free_bytes / 2 < self.reserve.0
@@ -139,8 +146,7 @@ impl Room {
     pub(super) fn claim(self, bytes: u64) -> Option<Claim> {
         let mut all = lock(&CLAIMED);
         let claimed = all.entry(self.device).or_default();
-        // The floor is there for the smallest merges, such as those of the adapter's own rows.
-        let unclaimed = self.spare_bytes().saturating_sub(*claimed).max(FLOOR_BYTES / 4);
+        let unclaimed = self.spare_bytes().saturating_sub(*claimed).max(TINY_BYTES);
         (self.has_floor() && bytes <= unclaimed).then(|| {
             *claimed += bytes;
             Claim { device: self.device, bytes }
@@ -152,6 +158,13 @@ impl Room {
 pub(super) struct Claim {
     device: u64,
     bytes: u64,
+}
+
+impl Claim {
+    /// Whether it is granted even without spare bytes.
+    pub(super) fn is_tiny(&self) -> bool {
+        self.bytes <= TINY_BYTES
+    }
 }
 
 impl Drop for Claim {

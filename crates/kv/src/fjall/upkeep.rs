@@ -21,6 +21,8 @@ const PAUSE_FACTOR: u32 = 4;
 const LARGE_ROW_BYTES: u64 = 512;
 /// Under load, tombstones are flushed early only if that frees so many bytes.
 const BUSY_FLUSH_BYTES: u64 = 32 << 20;
+/// The operator is told when an idle store has lacked the space of its dead rows for so many checks.
+const STUCK_CHECKS: u64 = 5;
 
 /// The schedule, and the state of each keyspace.
 pub(super) struct Upkeep {
@@ -29,12 +31,14 @@ pub(super) struct Upkeep {
     /// The number of commits at the last check.
     commits: Option<u64>,
     is_idle: bool,
+    /// The idle checks since space was last freed or plentiful.
+    stuck_checks: u64,
     reclaimers: BTreeMap<u64, Reclaimer>,
     journals: JournalRetirement,
 }
 
 #[expect(clippy::disallowed_methods, reason = "the engine's threads and files are real, in simulations too")]
-fn now() -> Instant {
+pub(super) fn now() -> Instant {
     Instant::now()
 }
 
@@ -45,6 +49,7 @@ impl Upkeep {
             next_check: now(),
             commits: None,
             is_idle: false,
+            stuck_checks: 0,
             reclaimers: BTreeMap::new(),
             journals: JournalRetirement::new(),
         }
@@ -77,7 +82,8 @@ impl Upkeep {
         self.reclaimers.retain(|id, _| spaces.iter().any(|space| space.id() == *id));
         let (mut has_worked, mut freed_bytes) = (false, 0);
         // Deletions must give space back before they have used up the reserve.
-        let is_tight = store.room().is_tight();
+        let room = store.room();
+        let is_tight = room.is_tight();
         for space in &spaces {
             let is_starved = store.budget.is_starved(space);
             let is_eager = self.is_idle || is_tight || is_starved;
@@ -90,7 +96,7 @@ impl Upkeep {
                     freed_bytes += reclaimer.fold.step(store, space)?;
                 }
                 reclaimer.read_memtable(store, space);
-                let awaiting_flush = reclaimer.awaiting_flush(space);
+                let awaiting_flush = reclaimer.awaiting_flush(store, space);
                 if awaiting_flush >= BUSY_FLUSH_BYTES || (is_eager && awaiting_flush > 0) {
                     store.flush(space.id(), awaiting_flush)?;
                 }
@@ -103,8 +109,13 @@ impl Upkeep {
         }
         self.journals.freed(freed_bytes);
         telemetry::reclaimed(freed_bytes);
-        let dead_bytes = self.reclaimers.values().map(|reclaimer| reclaimer.dead_bytes).sum();
+        let dead_bytes: u64 = self.reclaimers.values().map(|reclaimer| reclaimer.dead_bytes).sum();
         telemetry::dead_bytes(&store.path, dead_bytes);
+        if freed_bytes > 0 || !room.misses(dead_bytes) {
+            self.stuck_checks = 0;
+        } else if is_check && self.is_idle && !has_worked {
+            self.count_stuck(store, dead_bytes);
+        }
         // In a corrupt store, the journals may have the only sound copy of a row.
         if is_check && self.is_idle && !has_worked && store.damage.get().is_none() {
             self.journals.step(store, begun)?;
@@ -112,6 +123,18 @@ impl Upkeep {
         let pause = if self.is_idle { Duration::ZERO } else { (now() - begun) * PAUSE_FACTOR };
         self.next_step = if has_worked { now() + pause } else { self.next_check.max(now() + pause) };
         Ok(())
+    }
+
+    fn count_stuck(&mut self, store: &Background, dead_bytes: u64) {
+        self.stuck_checks += 1;
+        if self.stuck_checks == STUCK_CHECKS {
+            tracing::warn!(
+                path = %store.path.display(),
+                dead_bytes,
+                "the index can't free its deleted rows, because they are scattered and there is no room to copy the others; \
+                 add space to this disk, or delete whole buckets or prefixes"
+            );
+        }
     }
 }
 

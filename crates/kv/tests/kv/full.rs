@@ -169,6 +169,40 @@ fn deletions_free_the_space_of_a_keyspace_that_has_no_room_to_merge() {
 }
 
 #[test]
+fn scattered_deletions_free_space_far_below_the_reserve() {
+    std::thread::scope(|scope| {
+        // No table is a quarter dead.
+        scope.spawn(|| delete_scattered(6, 16 * MIB));
+        // The copy takes most of the spare bytes.
+        scope.spawn(|| delete_scattered(2, 10 * MIB));
+    });
+}
+
+/// Deletes one in so many rows of a table of 8 MiB, with so many bytes free.
+fn delete_scattered(step: usize, left: u64) {
+    let Some(disk) = SmallDisk::mount() else { return };
+    let engine = disk.open(MIB);
+    let (rows, mut batch) = (engine.open_keyspace("rows").unwrap(), Batch::new());
+    for number in 0..8000 {
+        batch.put(&rows, key(number), key(number).repeat(256));
+    }
+    engine.commit(batch, Durability::Synced).unwrap();
+    engine.compact(&rows).unwrap();
+    await_that("replaced tables are gone", || disk.tables().len() == 1);
+    engine.set_reserve(Reserve(64 * MIB));
+    disk.leave(left);
+    let mut batch = Batch::new();
+    for number in (0..8000).step_by(step) {
+        batch.delete(&rows, key(number));
+    }
+    engine.commit(batch, Durability::Synced).unwrap();
+    await_that("the space is free", || disk.free_bytes() > left + MIB);
+    for (at, number) in (0..8000).enumerate() {
+        assert_eq!(engine.get(&rows, &key(number)).unwrap().is_none(), at % step == 0);
+    }
+}
+
+#[test]
 fn a_merge_whose_room_is_taken_is_abandoned_and_tried_again() {
     // With nothing left, the merge meets ENOSPC. With 12 MiB it would fit, but must leave them to commits.
     std::thread::scope(|scope| {
