@@ -38,9 +38,15 @@ impl Reserve {
         self.0 / 8 * 3
     }
 
-    /// For delete markers, which free nothing.
+    /// For delete markers, which free nothing. Below it, they have an [allowance](Self::marker_allowance).
     pub fn marker_floor(self) -> u64 {
         self.0 / 8 * 2
+    }
+
+    /// The bytes that all delete markers below their floor may take together. They end above the floor of deletions,
+    /// but below that of upkeep, since earlier releases filled small disks beyond that.
+    pub fn marker_allowance(self, free_bytes: u64) -> u64 {
+        free_bytes.saturating_sub(self.command_floor() + self.command_floor() / 2) / 8
     }
 
     /// For flushes, merges, received snapshots and the compaction of segments.
@@ -77,6 +83,7 @@ mod tests {
         fn what_frees_space_is_the_last_to_be_refused(bytes: u64, shift in 0..64_u32) {
             let it = Reserve(bytes >> shift);
             prop_assert!([it.command_floor(), it.deletion_floor(), it.upkeep_floor(), it.marker_floor(), it.follower_floor(), it.coding_floor()].is_sorted());
+            prop_assert_eq!(it.marker_allowance(it.deletion_floor()), 0);
         }
 
         #[test]
@@ -84,6 +91,7 @@ mod tests {
             let left = (disk_bytes / 50).min(256 * MIB);
             prop_assert!(Reserve::of_disk(disk_bytes, 0).command_floor() + MIB <= left);
             prop_assert!(Reserve::of_disk(disk_bytes, 0).deletion_floor() + MIB / 2 <= left);
+            prop_assert!(disk_bytes < 200 * MIB || Reserve::of_disk(disk_bytes, 0).marker_allowance(left) >= MIB / 10);
         }
     }
 }

@@ -117,6 +117,7 @@ async fn a_node_starts_and_deletes_far_below_its_reserve_and_counts_refused_uplo
     let body = payload::bytes(7, 20_000);
     put(&server, &bucket, "kept", &body).expect_status(200);
     let versioned = Bucket::create(&server, State::Enabled).await;
+    let stored = put(&server, &versioned, "kept", &body).expect_status(200);
     // What earlier releases left free.
     disk.fill(8 << 20);
     server.restart();
@@ -127,10 +128,16 @@ async fn a_node_starts_and_deletes_far_below_its_reserve_and_counts_refused_uplo
         status["data"]["garbage_bytes"].as_u64().filter(|bytes| *bytes > 0).ok_or(told)
     });
     assert!(garbage.unwrap_or_else(|why| panic!("{why}")) <= 20_000);
-    http::send(&server, Request::new("DELETE", &path_of(&bucket.name, "kept"))).expect_status(204);
-    // A delete marker would take the room of deletions that free something.
-    http::send(&server, Request::new("DELETE", &path_of(&versioned.name, "any")))
-        .expect_error(507, "InsufficientStorage");
+    let delete = |path: &str| http::send(&server, Request::new("DELETE", path));
+    let kept = path_of(&versioned.name, "kept");
+    delete(&kept).expect_status(204);
+    // Delete markers end before they take the room of deletions that free something.
+    let mut replies = (0..200).map(|number| delete(&path_of(&versioned.name, &format!("{number:0900}"))));
+    let refusal = replies.find(|reply| reply.status != 204).expect("markers have a limit");
+    assert!(refusal.expect_error(507, "InsufficientStorage").text().contains("delete versions by their IDs"));
+    let version = stored.header("x-amz-version-id").expect("it has a version");
+    delete(&format!("{kept}?versionId={version}")).expect_status(204);
+    delete(&path_of(&bucket.name, "kept")).expect_status(204);
 }
 
 #[tokio::test(flavor = "multi_thread")]

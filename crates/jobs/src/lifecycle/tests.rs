@@ -351,12 +351,18 @@ proptest! {
 
 #[tokio::test]
 async fn versions_on_later_pages_are_removed_when_a_marker_finds_no_room() {
+    refuse_a_marker(VersioningState::Enabled).await;
+    refuse_a_marker(VersioningState::Suspended).await;
+}
+
+async fn refuse_a_marker(state: VersioningState) {
     let mut world = World::new().await;
     world.configure(&configuration(&[1, 5])).await;
     world.run(PutVersioning { bucket: BUCKET, state: VersioningState::Enabled, mfa_delete: None }).await;
     for key in ["a", "b", "c", "d", "e", "e"] {
         world.put(key, 0).await;
     }
+    world.run(PutVersioning { bucket: BUCKET, state, mfa_delete: None }).await;
     let group = Arc::new(testing::FaultyMetadata::new(world.metadata.clone()));
     group.queue(testing::Call::Propose, [Some(testing::Fault::Refuse(MetadataError::Full))]);
     world.job = job(Proposer::new(group, world.clock.clone(), Arc::new(SeededRandom::new(2))));

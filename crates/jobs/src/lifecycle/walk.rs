@@ -274,7 +274,7 @@ impl<'a> Walk<'a> {
         let commands = plan.commands(self.bucket.bucket, || self.job.proposer.entropy());
         for (command, unchanged) in commands {
             let expires = matches!(command, CommandBody::Version(VersionCommand::ExpireObjects(_)));
-            let adds_markers = expires && self.bucket.versioning == VersioningState::Enabled;
+            let adds_markers = expires && self.bucket.versioning != VersioningState::Unversioned;
             let done = match self.act(command, unchanged).await {
                 // A disk without room for delete markers still takes the removals on later pages, which free space.
                 Err(Ended::Interrupted(Interrupted::Metadata(MetadataError::Full))) if adds_markers => {

@@ -32,6 +32,9 @@ pub struct AppendReply {
     /// The receiver needs what is left of its disk for deletions.
     #[prost(bool, tag = "7")]
     pub exhausted: bool,
+    /// If it is exhausted, the bytes that delete markers may still take.
+    #[prost(uint64, tag = "8")]
+    pub marker_bytes: u64,
     #[prost(oneof = "append_reply::Result", tags = "1, 2, 3, 4")]
     pub result: ::core::option::Option<append_reply::Result>,
 }

@@ -1,6 +1,6 @@
 //! What is known about the disks of peers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use esker_types::NodeId;
@@ -11,8 +11,8 @@ use crate::proto::AppendReply;
 #[derive(Debug, Default)]
 pub(crate) struct Conditions {
     full: Mutex<BTreeSet<NodeId>>,
-    /// Those of them that need the rest for deletions.
-    exhausted: Mutex<BTreeSet<NodeId>>,
+    /// Those of them that need the rest for deletions, with the bytes that they allow delete markers.
+    exhausted: Mutex<BTreeMap<NodeId, u64>>,
     /// Peers that are a `--disk` which has failed.
     failed: Mutex<BTreeSet<NodeId>>,
 }
@@ -27,17 +27,21 @@ pub(crate) enum Room {
 impl Conditions {
     /// Notes what a peer said.
     pub(crate) fn heard(&self, peer: NodeId, reply: &AppendReply) {
-        for (peers, is_among) in [(&self.full, reply.full), (&self.exhausted, reply.exhausted)] {
-            let mut peers = peers.lock().unwrap_or_else(PoisonError::into_inner);
-            if is_among {
-                peers.insert(peer);
-            } else {
-                peers.remove(&peer);
-            }
+        let mut full = self.full.lock().unwrap_or_else(PoisonError::into_inner);
+        if reply.full {
+            full.insert(peer);
+        } else {
+            full.remove(&peer);
+        }
+        let mut exhausted = self.exhausted.lock().unwrap_or_else(PoisonError::into_inner);
+        if reply.exhausted {
+            exhausted.insert(peer, reply.marker_bytes);
+        } else {
+            exhausted.remove(&peer);
         }
     }
 
-    pub(crate) fn exhausted(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn exhausted(&self) -> BTreeMap<NodeId, u64> {
         self.exhausted.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

@@ -57,7 +57,7 @@ pub(crate) fn append_reply(reply: &AppendResult<TypeConfig>) -> proto::AppendRep
         Err(AppendError::Conflict { log_id: _, hint: _ }) => R::Conflict(true),
         Err(AppendError::HigherVote(vote)) => R::HigherVote(vote.encode()),
     };
-    proto::AppendReply { result: Some(result), clock_micros: 0, full: false, exhausted: false }
+    proto::AppendReply { result: Some(result), ..proto::AppendReply::default() }
 }
 
 pub(crate) fn read_append_reply(

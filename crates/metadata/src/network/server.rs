@@ -233,6 +233,7 @@ async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::A
     reply.clock_micros = group.time().own_clock().micros();
     reply.full = !group.has_room_for_data();
     reply.exhausted = group.is_exhausted();
+    reply.marker_bytes = if reply.exhausted { group.marker_allowance() } else { 0 };
     Ok(reply)
 }
 

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use esker_env::Clock as _;
 use esker_index::command::{CommandBody, ObjectCommand, VersionCommand};
-use esker_index::query::{GetBucket, QuerySpec as _};
+use esker_index::query::{Detail, GetBucket, GetVersion, QuerySpec as _};
 use esker_kv::Reserve;
 use esker_rpc::metadata::MetadataError;
-use esker_types::{FormatLevel, NodeId, VersioningState};
+use esker_types::{FormatLevel, NodeId, ObjectKey, VersionId, VersioningState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::membership::silence;
-use crate::node::ration::{FreeBytes, Ration};
+use crate::node::ration::{FreeBytes, Ration, weight};
 use crate::node::{Group, NotDone, Settings, Trace};
 
 /// What a log that can get no further segment keeps for deletions, in bytes.
@@ -85,51 +85,82 @@ impl Group {
     pub(super) fn has_room_for(&self, body: &CommandBody, bytes: u64) -> bool {
         (self.has_room_for_data() || !body.adds_data())
             && (self.disk_free_bytes() >= self.reserve().deletion_floor() || body.deletions() == 0)
-            && (self.disk_free_bytes() >= self.reserve().marker_floor() || !self.only_adds_markers(body))
             && self.has_room_for_entries(bytes)
     }
 
     fn only_adds_markers(&self, body: &CommandBody) -> bool {
-        let bucket = match body.unguarded() {
+        let (bucket, keys) = match body.unguarded() {
             CommandBody::Object(ObjectCommand::DeleteObject(delete)) if delete.version.is_none() => {
-                delete.target.bucket
+                (delete.target.bucket, vec![&delete.target.key])
             }
-            CommandBody::Version(VersionCommand::ExpireObjects(expire)) => expire.bucket,
+            CommandBody::Version(VersionCommand::ExpireObjects(expire)) => {
+                (expire.bucket, expire.objects.iter().map(|(key, _)| key).collect())
+            }
             _ => return false,
         };
-        let found = GetBucket { bucket }.answer(&*self.rows().view());
-        matches!(found, Ok(Some(bucket)) if bucket.versioning == VersioningState::Enabled)
+        let rows = self.rows().view();
+        let replaces_nothing = |key: &ObjectKey| {
+            let null = GetVersion {
+                bucket,
+                key: key.clone(),
+                version: Some(VersionId::Null),
+                detail: Detail::Record,
+            };
+            matches!(null.answer(&*rows), Ok(Some(answer)) if answer.found.is_none())
+        };
+        let found = GetBucket { bucket }.answer(&*rows).ok().flatten();
+        found.is_some_and(|bucket| match bucket.versioning {
+            VersioningState::Unversioned => false,
+            VersioningState::Enabled => true,
+            VersioningState::Suspended => keys.into_iter().all(replaces_nothing),
+        })
     }
 
-    /// Counts a command's deletions against the ration, or refuses it to leave the room that it takes to free their space.
+    /// Counts a command's deletions against their ration, or refuses it to leave the room that it takes to free space.
     pub(super) fn admit_deletions(
         &self,
         body: &CommandBody,
         command_bytes: usize,
         patience: Duration,
-    ) -> Result<(), MetadataError> {
-        let count = body.deletions();
-        if count == 0 {
+    ) -> Result<(), NotDone> {
+        if body.deletions() == 0 && !body.adds_data() {
             return Ok(());
         }
+        let ration = || self.parts.admission.ration.lock().unwrap_or_else(PoisonError::into_inner);
         let (free, reserve) = (self.disk_free_bytes(), self.reserve());
-        let known = if free > reserve.follower_floor() && self.depends_on_exhausted(patience) {
+        let followers = self.followers_marker_allowance(patience);
+        let needs_exhausted = followers.is_some();
+        // Data gets this far only with room.
+        if body.adds_data() || (free >= reserve.0 && !needs_exhausted) {
+            ration().reset();
+            return Ok(());
+        }
+        let weight = weight(body, command_bytes);
+        if self.only_adds_markers(body) {
+            let own = (free < reserve.marker_floor()).then(|| self.marker_allowance());
+            // A lifecycle rule would use up all of it in one pass, and leave none to clients.
+            let parts = if matches!(body.unguarded(), CommandBody::Version(_)) { 2 } else { 1 };
+            let bytes_max = own.into_iter().chain(followers).min().map(|bytes| bytes / parts);
+            if ration().admit_markers(weight, bytes_max) {
+                return Ok(());
+            }
+            // The keeper lets a node with room lead. That helps unless it needs a full one, too.
+            let may_wait = !needs_exhausted && self.others_have_room();
+            return Err(if may_wait {
+                NotDone::NotLeader(Trace::None)
+            } else {
+                NotDone::Failed(MetadataError::Full)
+            });
+        }
+        let known = if needs_exhausted && free > reserve.follower_floor() {
             FreeBytes::Below(reserve.follower_floor())
         } else {
-            FreeBytes::Exactly(free.min(reserve.0))
+            FreeBytes::Exactly(free)
         };
-        let has_reserve = matches!(known, FreeBytes::Exactly(free) if free == reserve.0);
-        if !has_reserve && self.only_adds_markers(body) {
-            // Markers have a floor instead of a ration. A follower may be below it already.
-            return if self.depends_on_exhausted(patience) { Err(MetadataError::Full) } else { Ok(()) };
-        }
-        let mut ration = self.parts.admission.ration.lock().unwrap_or_else(PoisonError::into_inner);
-        if has_reserve {
-            ration.reset();
-            return Ok(());
-        }
-        let weight = super::ration::weight(count, command_bytes);
-        ration.admit(weight, known, Instant::now()).then_some(()).ok_or(MetadataError::Rationed)
+        ration()
+            .admit(weight, known, Instant::now())
+            .then_some(())
+            .ok_or(NotDone::Failed(MetadataError::Rationed))
     }
 
     /// Whether there is space for entries that a leader has accepted.
@@ -162,20 +193,33 @@ impl Group {
     /// Whether this leader has no majority without followers that are exhausted. A follower can't pick among entries: once data
     /// has filled its disk, it refuses the deletions behind that data, too. Those silent for over `patience` don't count.
     pub(super) fn depends_on_exhausted(&self, patience: Duration) -> bool {
+        self.followers_marker_allowance(patience).is_some()
+    }
+
+    /// The bytes that this disk allows delete markers, once they are rationed.
+    pub(crate) fn marker_allowance(&self) -> u64 {
+        self.reserve().marker_allowance(self.disk_free_bytes())
+    }
+
+    /// The same for the fullest of the exhausted followers that this leader depends on, if there is one.
+    fn followers_marker_allowance(&self, patience: Duration) -> Option<u64> {
         let exhausted = self.parts.conditions.exhausted();
-        !exhausted.is_empty()
-            && self.observe().look(|metrics| {
-                let voters = || metrics.membership_config.voter_ids().map(NodeId);
-                let answers = |node: &NodeId| {
-                    *node == self.node()
-                        || silence(*node, metrics)
-                            .or_else(|| self.followers().known_for(*node))
-                            .is_none_or(|silence| silence <= patience)
-                };
-                let (short, roomy): (Vec<_>, Vec<_>) =
-                    voters().filter(answers).partition(|node| exhausted.contains(node));
-                !short.is_empty() && roomy.len() <= voters().count() / 2
-            })
+        if exhausted.is_empty() {
+            return None;
+        }
+        self.observe().look(|metrics| {
+            let voters = || metrics.membership_config.voter_ids().map(NodeId);
+            let answers = |node: &NodeId| {
+                *node == self.node()
+                    || silence(*node, metrics)
+                        .or_else(|| self.followers().known_for(*node))
+                        .is_none_or(|silence| silence <= patience)
+            };
+            let mut allowances: Vec<_> =
+                voters().filter(answers).map(|node| exhausted.get(&node).copied()).collect();
+            allowances.sort_by_key(|bytes| std::cmp::Reverse(bytes.unwrap_or(u64::MAX)));
+            allowances.into_iter().take(voters().count() / 2 + 1).flatten().min()
+        })
     }
 
     /// Whether there is space to keep the log for replicas that catch up. That ends well before writes are refused.

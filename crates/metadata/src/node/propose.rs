@@ -46,8 +46,7 @@ impl Group {
                 NotDone::NotLeader(Trace::None)
             });
         }
-        self.admit_deletions(&command.body, encoded.len(), self.silence_max() * LASTING_SILENCES)
-            .map_err(NotDone::Failed)?;
+        self.admit_deletions(&command.body, encoded.len(), self.silence_max() * LASTING_SILENCES)?;
         // What is left of the engine's room is for deletions and the cluster's own commands.
         if command.body.adds_data()
             && self.rows().engine().damage().is_some_and(|damage| damage.stops_compaction)

@@ -3,9 +3,12 @@
 //! A deletion writes rows at once, and frees its data only after the grace period. Collecting that garbage and merging the rows
 //! take room, too. So within one period, deletions get half of the free space. A fixed floor would not do: a disk that is below
 //! it for another reason could never be emptied.
+//!
+//! Delete markers are counted apart. They free nothing, so their ration does not return with time, but only with space.
 
 use std::time::Duration;
 
+use esker_index::command::{CommandBody, VersionCommand};
 use tokio::time::Instant;
 
 /// About what deleting one version writes to the journal and the tables.
@@ -16,8 +19,15 @@ const KEY_COPIES: u64 = 8;
 const COLLECTION_TIME: Duration = Duration::from_secs(60);
 
 /// How many ordinary deletions a command counts for. Its keys recur in several rows, so long ones take more room.
-pub(super) fn weight(deletions: usize, command_bytes: usize) -> u64 {
-    (deletions as u64).max(command_bytes as u64 * KEY_COPIES / DELETION_BYTES)
+pub(super) fn weight(body: &CommandBody, command_bytes: usize) -> u64 {
+    let key_bytes = match body.unguarded() {
+        // It names a key once, but the rows of each version have it.
+        CommandBody::Version(VersionCommand::RemoveVersions(remove)) => {
+            remove.keys.iter().map(|one| one.key.as_bytes().len() * one.versions.len()).sum()
+        }
+        _ => command_bytes,
+    };
+    (body.deletions() as u64).max(key_bytes as u64 * KEY_COPIES / DELETION_BYTES)
 }
 
 /// The deletions that a leader has admitted below its reserve.
@@ -25,6 +35,14 @@ pub(super) fn weight(deletions: usize, command_bytes: usize) -> u64 {
 pub(super) struct Ration {
     length: Duration,
     period: Option<Period>,
+    markers: Markers,
+}
+
+/// The delete markers since there was last room for any number of them.
+#[derive(Debug, Default)]
+struct Markers {
+    bytes: u64,
+    has_refused: bool,
 }
 
 #[derive(Debug)]
@@ -37,12 +55,30 @@ struct Period {
 
 impl Ration {
     pub(super) fn new(grace: Duration) -> Ration {
-        Ration { length: grace.saturating_add(COLLECTION_TIME), period: None }
+        Ration { length: grace.saturating_add(COLLECTION_TIME), period: None, markers: Markers::default() }
     }
 
     /// The whole reserve is free again.
     pub(super) fn reset(&mut self) {
-        self.period = None;
+        (self.period, self.markers) = (None, Markers::default());
+    }
+
+    /// Counts delete markers, unless all of them together would take more than `bytes_max`.
+    pub(super) fn admit_markers(&mut self, weight: u64, bytes_max: Option<u64>) -> bool {
+        let bytes = self.markers.bytes + weight * DELETION_BYTES;
+        match bytes_max {
+            None => self.markers = Markers::default(),
+            Some(bytes_max) if bytes <= bytes_max => self.markers.bytes = bytes,
+            Some(_) => {
+                if !std::mem::replace(&mut self.markers.has_refused, true) {
+                    tracing::warn!(
+                        "the index's disk is full, and takes no more delete markers; add space, or delete versions by their IDs"
+                    );
+                }
+                return false;
+            }
+        }
+        true
     }
 
     /// Counts the deletions, unless they must wait.
@@ -66,7 +102,7 @@ impl Ration {
             // The latest deletions need their grace, too.
             (period.since, period.has_refused) = (now, true);
             tracing::warn!(
-                deletions = period.deletions,
+                estimated_bytes = period.deletions * DELETION_BYTES,
                 wait_max = ?self.length,
                 "the index's disk is full, so further deletions wait until earlier ones have freed their space; \
                  add space or lower --garbage-grace to go on sooner"
@@ -87,6 +123,8 @@ pub(super) enum FreeBytes {
 
 #[cfg(test)]
 mod tests {
+    use esker_index::command::{Expected, KeyRemovals, RemoveVersions, VersionRemoval};
+    use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
     use proptest::prelude::*;
 
     use super::FreeBytes::{Below, Exactly};
@@ -117,6 +155,17 @@ mod tests {
         let (mut ration, now) = (Ration::new(GRACE), Instant::now());
         assert!(ration.admit(1000, Exactly(500 << 20), now));
         assert!(ration.admit(1000, Exactly(20 << 20), now));
+    }
+
+    #[test]
+    fn a_long_key_weighs_with_each_of_its_versions() {
+        let of = |length| {
+            let key = ObjectKey::parse("k".repeat(length)).unwrap();
+            let version = VersionRemoval { sequence: Sequence(1), expected: Expected::Id(VersionId::Null) };
+            let keys = vec![KeyRemovals { key, retained: Vec::new(), versions: vec![version; 100] }];
+            weight(&RemoveVersions { bucket: BucketId(1), keys }.into(), length + 1000)
+        };
+        assert_eq!([10, 1024].map(of), [100, 800]);
     }
 
     #[test]

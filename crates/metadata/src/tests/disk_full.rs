@@ -23,6 +23,28 @@ fn delete(bucket: BucketId) -> CommandBody {
     DeleteObject { entropy: 1, ..sample::delete(sample::target(bucket, "absent")) }.into()
 }
 
+fn expire(bucket: BucketId) -> CommandBody {
+    let objects = vec![(sample::target(bucket, "absent").key, Sequence(1)); 100];
+    ExpireObjects { bucket, objects, entropy: 1 }.into()
+}
+
+async fn create_versioned(client: &Client, name: &str, state: VersioningState) -> BucketId {
+    let bucket = client.create_bucket(name).await;
+    client.done(PutVersioning { bucket, state, mfa_delete: None }.into()).await;
+    bucket
+}
+
+/// Adds delete markers until one is refused, and returns their number.
+async fn use_up_markers(client: &Client, bucket: BucketId) -> u64 {
+    for count in 0..2000 {
+        match client.propose(delete(bucket)).await {
+            Err(MetadataError::Full) => return count,
+            accepted => drop(accepted.unwrap().unwrap()),
+        }
+    }
+    panic!("markers have no limit");
+}
+
 /// Proposes until the command is refused for want of space, or, if `full` is false, until it is accepted. The node
 /// looks at its disk with every command and every second.
 async fn until(client: &Client, full: bool, body: impl Fn() -> CommandBody) {
@@ -63,10 +85,9 @@ async fn commands_are_refused_before_the_rows_meet_a_full_disk() {
     client.put(bucket, "first").await;
 
     client.done(RaiseLevel { level: FormatLevel::NEWEST }.into()).await;
-    let versioned = client.create_bucket("beta").await;
-    client
-        .done(PutVersioning { bucket: versioned, state: VersioningState::Enabled, mfa_delete: None }.into())
-        .await;
+    let versioned = create_versioned(&client, "beta", VersioningState::Enabled).await;
+    let suspended = create_versioned(&client, "gamma", VersioningState::Suspended).await;
+    client.put(suspended, "null").await;
 
     // Something else takes the disk's space. What frees space still works.
     disk.limit_free_space(RESERVE_BYTES / 2);
@@ -74,16 +95,14 @@ async fn commands_are_refused_before_the_rows_meet_a_full_disk() {
     client.done(delete(bucket)).await;
     assert!(client.exists(bucket, "first").await);
 
-    // Markers end at their floor, and leave the ration to deletions that free space.
-    let expire = |bucket| {
-        let objects = vec![(sample::target(bucket, "absent").key, Sequence(1)); 100];
-        CommandBody::from(ExpireObjects { bucket, objects, entropy: 1 })
-    };
+    // Markers take neither the room nor the ration of deletions that free space.
     for _ in 0..25 {
         client.done(expire(versioned)).await;
     }
     disk.limit_free_space(RESERVE_BYTES / 32 * 7);
     until(&client, true, || delete(versioned)).await;
+    assert_eq!(client.propose(delete(suspended)).await, Err(MetadataError::Full));
+    client.done(sample::delete(sample::target(suspended, "null")).into()).await;
     client.done(delete(bucket)).await;
     for _ in 0..25 {
         let _outcome = client.propose(expire(bucket)).await;
@@ -189,5 +208,32 @@ async fn a_leader_with_room_leaves_the_followers_that_it_needs_their_room_for_de
     cluster.kill(followers[0]).await;
     until(&client, true, || put(bucket, "more")).await;
     client.done(delete(bucket)).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn markers_beside_exhausted_followers_have_a_ration_that_returns_with_space() {
+    let cluster =
+        Cluster::form_on(Machine::simulated, |settings| settings.disk_reserve_bytes = RESERVE_BYTES).await;
+    let leader = cluster.leader().await;
+    let client = cluster.client(leader);
+    client.done(RaiseLevel { level: FormatLevel::NEWEST }.into()).await;
+    let plain = client.create_bucket("alpha").await;
+    let versioned = create_versioned(&client, "beta", VersioningState::Enabled).await;
+    // This one allows fewer markers, but a majority can do without it.
+    cluster.disk((leader + 1) % 3).limit_free_space(RESERVE_BYTES / 4);
+    let leave = |bytes| cluster.disk((leader + 2) % 3).limit_free_space(bytes);
+    for _ in 0..2 {
+        leave(5 << 20);
+        until(&client, true, || put(plain, "more")).await;
+        // Of 256 markers, lifecycle rules get half at most.
+        client.done(expire(versioned)).await;
+        assert_eq!(client.propose(expire(versioned)).await, Err(MetadataError::Full));
+        let markers = use_up_markers(&client, versioned).await;
+        assert!((140..=156).contains(&markers), "{markers}");
+        client.done(delete(plain)).await;
+        leave(RESERVE_BYTES / 2);
+        until(&client, false, || put(plain, "more")).await;
+    }
     cluster.shutdown().await;
 }
