@@ -30,7 +30,7 @@ fn seeds_with_several_groups_pass_and_copy_between_them() {
 #[test]
 fn a_full_store_keeps_the_promises_of_its_status() {
     let (good, text) = simulate(&["--room", "--seeds", "1..2"]);
-    assert!(good, "{text}");
+    assert!(good && text.contains("rations used up"), "{text}");
 }
 
 #[test]

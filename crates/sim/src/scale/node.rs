@@ -13,6 +13,7 @@ use esker_metadata::Runtime;
 use esker_node::hooks::Hooks;
 use esker_node::node::Backend;
 use esker_node::settings::Settings;
+use esker_node::stop::Ends;
 use esker_objects::Objects;
 use esker_objects::route::BucketRef;
 use esker_rpc::{AdminApi, BlobStore, Proposer, Storage};
@@ -26,7 +27,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 /// The first nodes form the cluster, and stay its voters.
@@ -44,6 +45,8 @@ pub(super) struct Access {
     pub(super) storage: Option<Arc<dyn Storage>>,
     pub(super) control: Arc<dyn AdminApi>,
     pub(super) views: ViewHandle,
+    /// Why a server would stop the node.
+    pub(super) failure: watch::Receiver<Option<String>>,
     /// See [`MutedPolls`].
     pub(super) sends_polls: Arc<AtomicBool>,
 }
@@ -84,7 +87,8 @@ pub(super) async fn run(setup: Rc<Setup>) -> turmoil::Result {
     let sessions = sessions(&setup, cluster.get().expect("the node has started"), components);
     let storage = started.node.storage.clone().map(|store| store as Arc<dyn Storage>);
     let views = started.node.access().views.clone();
-    serve_errands(&setup, Access { sessions, proposer, storage, control, views, sends_polls }).await;
+    let Ends::Node { failure, .. } = started.node.ends() else { unreachable!("it is a single node") };
+    serve_errands(&setup, Access { sessions, proposer, storage, control, views, failure, sends_polls }).await;
     Ok(())
 }
 

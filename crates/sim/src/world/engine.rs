@@ -27,6 +27,7 @@ struct State {
     pictures: Vec<Arc<dyn View>>,
     rows_written: u64,
     syncs: u64,
+    is_closed: bool,
 }
 
 impl SimEngine {
@@ -65,6 +66,11 @@ impl SimEngine {
         left
     }
 
+    /// From now on it says that its background work has failed.
+    pub fn report_closed(&self) {
+        self.lock().is_closed = true;
+    }
+
     /// How many rows were put or deleted, and how often they were synced.
     pub fn rows_and_syncs(&self) -> (u64, u64) {
         let state = self.lock();
@@ -90,6 +96,10 @@ impl State {
 }
 
 impl Engine for SimEngine {
+    fn is_closed(&self) -> bool {
+        self.lock().is_closed
+    }
+
     fn open_keyspace(&self, name: &str) -> Result<Keyspace, KvError> {
         let mut state = self.lock();
         let space = state.rows.open_keyspace(name)?;

@@ -3,6 +3,7 @@
 //! After each step the cluster must come to rest. It must then be whole and writable if the `oracle` finds a placement, or if
 //! the status or an accepted drain promised that. A store whose disks all had room stays writable in any case.
 
+mod index;
 mod oracle;
 mod store;
 
@@ -84,7 +85,11 @@ pub fn simulate(seed: u64, tell: &dyn Fn(String)) -> Result<(), String> {
         store.settle(expected).map_err(|wrong| format!("after the {step}: {wrong}"))?;
         tell(format!("{step}, {expected:?}: {}", store.describe()));
     }
-    store.read_all()
+    // Waiting for the ration takes two minutes.
+    let relief = if seed.is_multiple_of(4) { index::Relief::Time } else { index::Relief::Space };
+    tell(index::use_up_rations(&mut store, relief)?);
+    store.read_all()?;
+    index::close_engines(&mut store)
 }
 
 fn drain(store: &mut Store, victim: usize) -> Result<(&'static str, Expectation), String> {

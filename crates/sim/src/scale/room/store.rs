@@ -76,7 +76,7 @@ impl Store {
         bytes + UNUSABLE_BYTES
     }
 
-    fn machine(&self, at: usize) -> &Machine {
+    pub(super) fn machine(&self, at: usize) -> &Machine {
         self.cluster.machines().nth(at).expect("every disk has a machine")
     }
 
@@ -207,6 +207,11 @@ impl Store {
                 return Err(format!("the store {fault}: {}", self.describe()));
             }
         }
+    }
+
+    /// Takes an object off those that must stay readable, and returns the number of its key.
+    pub(super) fn give_up_object(&mut self) -> u64 {
+        self.objects.pop().expect("the store was filled").0
     }
 
     pub(super) fn read_all(&mut self) -> Result<(), String> {
