@@ -1,142 +1,105 @@
-"""Each member of each request that botocore can send is listed in `members.txt`: as handled, refused or ignored. So a member that a
-new botocore adds is noticed here, and not by somebody whose request was not done as they asked."""
+"""Every operation, member and enum value of botocore's S3 and SQS is classified, and the server does what its class says. So
+what a new botocore adds is noticed here, and not by somebody whose request was not done as they asked.
 
-import copy
+Prints the request id, operation and bucket of each refusal, for comparison with the access log."""
+
 import re
-import sys
-from datetime import datetime, timezone
-from pathlib import Path
+from collections.abc import Iterator
+from typing import Any, NamedTuple
 
+from botocore import xform_name
 from botocore.exceptions import ClientError
-from common import client
+from model_requests import Requests
+from model_table import (
+    ENUMS,
+    OPERATIONS,
+    Member,
+    check_page,
+    element_of,
+    is_refused,
+    members,
+    unclassified,
+)
 
-HERE = Path(__file__).parent
-TIME = datetime(2030, 1, 1, tzinfo=timezone.utc)
-SAMPLES = {"string": "a" * 32, "integer": 1, "long": 1, "boolean": True, "timestamp": TIME, "map": {"a": "b"}}
-
-
-def supported():
-    """The operations of the table in the documentation, but for those that it calls missing."""
-    page = (HERE.parents[1] / "docs/s3-compatibility.md").read_text()
-    return re.findall(r"^\| (\w+) \| (?:yes|partly) \|", page, re.MULTILINE)
-
-
-def listed():
-    """What `members.txt` says: operation, kind, members."""
-    kinds, name = {}, None
-    for line in (HERE / "members.txt").read_text().splitlines():
-        if line.startswith("  "):
-            kind, members = line.strip().split(": ")
-            kinds[name][kind] = members.split()
-        elif line and not line.startswith("#"):
-            name, _, members = line.partition(":")
-            kinds[name] = {"handled": members.split()}
-    return kinds
+# Handled members whose samples are wrong, or name what this store lacks, with the error which shows that they were evaluated.
+EVALUATED = {
+    "ContentMD5$": "BadDigest",
+    "^CompleteMultipartUpload Checksum(?!Type|CRC64)": "BadDigest",
+    "ContinuationToken$": "InvalidArgument",
+    "EmailAddress$|AmazonCustomerByEmail$": "UnresolvableGrantByEmailAddress",
+    "MFADelete Enabled$": "AccessDenied",
+    # It needs a Filter, which the older operation lacks.
+    "^PutBucketLifecycle .*NewerNoncurrentVersions$": "InvalidRequest",
+}
 
 
-def members(shape, closed, path=()):
-    """All members of a request by their paths, but for those inside of others that are refused or ignored as a whole."""
-    if shape.type_name == "list":
-        yield from members(shape.member, closed, path)
-    elif shape.type_name == "structure":
-        for name, member in shape.members.items():
-            inner = (*path, name)
-            yield ".".join(inner), member
-            if ".".join(inner) not in closed:
-                yield from members(member, closed, inner)
+class Reply(NamedTuple):
+    status: int
+    code: str = ""
+    message: str = ""
+
+    def refuses(self, *names: str) -> bool:
+        """Whether it is a refusal with one of these names in its message, which is all that most clients show."""
+        return self.status in (400, 501) and any(name.lower() in self.message.lower() for name in names)
 
 
-def compare(model, kinds):
-    """What botocore and the list disagree on."""
-    wrong = []
-    for operation in supported():
-        if operation not in model.operation_names:
-            continue
-        known = kinds.get(operation, {})
-        closed = known.get("refused", []) + known.get("ignored", [])
-        shape = model.operation_model(operation).input_shape
-        found = {path for path, _ in members(shape, closed)} if shape else set()
-        told = {member for members in known.values() for member in members}
-        wrong += [f"{operation}: {member} is not listed" for member in sorted(found - told)]
-        wrong += [f"{operation}: there is no {member}" for member in sorted(told - found)]
-    return wrong
-
-
-def requests(s3, name):
-    """Requests that succeed, for each operation that refuses a member."""
-    s3.create_bucket(Bucket=name)
-    s3.put_object(Bucket=name, Key="a", Body=b"a")
-    upload = s3.create_multipart_upload(Bucket=name, Key="a")["UploadId"]
-    etag = s3.upload_part(Bucket=name, Key="a", UploadId=upload, PartNumber=1, Body=b"a")["ETag"]
-    bucket = {"Bucket": name}
-    key = {**bucket, "Key": "a"}
-    part, copied = {**key, "UploadId": upload}, {"CopySource": f"{name}/a"}
-    retention = {"Mode": "GOVERNANCE", "RetainUntilDate": TIME}
-    rule = {"Prefix": "", "Status": "Enabled", "Destination": {"Bucket": "arn:aws:s3:::copy"}}
-    return {
-        "AbortMultipartUpload": part,
-        "CompleteMultipartUpload": {**part, "MultipartUpload": {"Parts": [{"PartNumber": 1, "ETag": etag}]}},
-        "CopyObject": {**key, "Key": "b", **copied},
-        "CreateBucket": {"Bucket": f"{name}-new", "CreateBucketConfiguration": {}},
-        "CreateMultipartUpload": key,
-        "DeleteObject": key,
-        "DeleteObjects": {**bucket, "Delete": {"Objects": [{"Key": "a"}]}},
-        "PutBucketAcl": {**bucket, "ACL": "private"},
-        "PutBucketLogging": {**bucket, "BucketLoggingStatus": {}},
-        "PutBucketNotificationConfiguration": {**bucket, "NotificationConfiguration": {}},
-        # It has no target, so only a 501 shows that a member was refused.
-        "PutBucketReplication": {**bucket, "ReplicationConfiguration": {"Role": "none", "Rules": [rule]}},
-        "PutObject": key,
-        "PutObjectAcl": {**key, "ACL": "private"},
-        "PutObjectLockConfiguration": {
-            **bucket, "ObjectLockConfiguration": {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}}},
-        "PutObjectRetention": {**key, "Retention": retention},
-        "UploadPart": {**part, "PartNumber": 1, "Body": b"a"},
-    }
-
-
-def sample(shape):
-    """A value that says something."""
-    if shape.type_name == "list":
-        return [sample(shape.member)]
-    if shape.type_name == "structure":
-        wanted = shape.required_members or list(shape.members)[:1]
-        return {name: sample(shape.members[name]) for name in wanted}
-    return getattr(shape, "enum", None) and shape.enum[0] or SAMPLES[shape.type_name]
-
-
-def with_member(request, path, shape):
-    """The same request with one more member."""
-    request = copy.deepcopy(request)
-    inside = request
-    for name in path.split(".")[:-1]:
-        inside = inside[name]
-        inside = inside[0] if isinstance(inside, list) else inside
-    inside[path.split(".")[-1]] = sample(shape)
-    return request
-
-
-def is_refused(s3, operation, request):
-    call = getattr(s3, re.sub(r"(?<!^)(?=[A-Z])", "_", operation).lower())
+def send(client: Any, operation: Any, request: dict[str, Any]) -> Reply:
     try:
-        return bool(call(**request).get("Errors"))
+        result = getattr(client, xform_name(operation.name))(**request)
     except ClientError as error:
-        status = error.response["ResponseMetadata"]["HTTPStatusCode"]
-        assert status in (400, 501), f"{operation} {request}: {error}"
-        return status == 501 or operation != "PutBucketReplication"
+        head, cause = error.response["ResponseMetadata"], error.response["Error"]
+        prefix = "sqs:" if operation.service_model.service_name == "sqs" else ""
+        name = prefix + operation.name + ("Configuration" if operation.deprecated else "")
+        print(head["RequestId"], f'operation="{name}"', f"bucket={request['Bucket']} " if "Bucket" in request else "path=")
+        return Reply(head["HTTPStatusCode"], cause["Code"], cause["Message"])
+    if "Body" in result:
+        result["Body"].read()
+    failed = result.get("Errors") or result.get("Failed")
+    return Reply(400, failed[0]["Code"], failed[0]["Message"]) if failed else Reply(200)
 
 
-def main():
-    s3 = client()
-    model, kinds = s3.meta.service_model, listed()
-    wrong = compare(model, kinds)
-    samples = requests(s3, sys.argv[1])
-    for operation, known in kinds.items():
-        shapes = dict(members(model.operation_model(operation).input_shape, known.get("refused", [])))
-        for path in known.get("refused", []):
-            if not is_refused(s3, operation, with_member(samples[operation], path, shapes[path])):
-                wrong.append(f"{operation}: {path} is not refused")
+def fits(reply: Reply, plain: Reply, member: Member, value: str) -> bool:
+    kind = ENUMS[member.enum].kinds[value] if value else member.kind
+    if kind.startswith("needs "):
+        return reply.refuses(kind.split()[1])
+    if is_refused(kind):
+        # Events are refused by their families.
+        name = ":".join(value.split(":")[:2]) or member.name
+        return reply.refuses(name, member.path.split(".")[-2] if member.name == "Status" else member.wire_name)
+    case = f"{member.operation} {member.path} {value}".strip()
+    codes = (code for pattern, code in EVALUATED.items() if member.kind == "handled" and re.search(pattern, case))
+    return reply.code == next(codes, plain.code)
+
+
+def walk(requests: Requests, operation: Any) -> Iterator[str]:
+    """Yields whatever the server does otherwise than the tables say."""
+    client, entry = requests.clients[operation.service_model.service_name], OPERATIONS[operation.name]
+    request = requests.plain(operation)
+    # Without a valid signature, only the request's target can tell the log what it was.
+    assert send(requests.strangers[operation.service_model.service_name], operation, request).status in (400, 403), operation
+    plain = send(client, operation, request)
+    if not (plain.refuses(entry.missing) if entry.missing else plain.status == (404 if "404" in entry.harmless else 200)):
+        yield f"{operation.name}: {plain}"
+    for member in members(operation):
+        is_new_leaf = member.path not in request and element_of(member.shape).type_name != "structure"
+        for value in member.values or ([""] if is_new_leaf or member.kind != "handled" else []):
+            reply = send(client, operation, requests.with_member(operation, member, value))
+            if not fits(reply, plain, member, value):
+                yield f"{operation.name} {member.path} {value}: {reply}"
+
+
+def main() -> None:
+    requests = Requests()
+    models = {service: client.meta.service_model for service, client in requests.clients.items()}
+    services = {service: [model.operation_model(name) for name in model.operation_names] for service, model in models.items()}
+    operations = services["s3"] + services["sqs"]
+    wrong = unclassified(operations)
     assert not wrong, "\n".join(wrong)
+    # Configurations are put before they are read, and deleted last.
+    operations.sort(key=lambda operation: operation.name.startswith("Delete") - operation.name.startswith("Put"))
+    wrong = [fault for operation in operations for fault in walk(requests, operation)]
+    assert not wrong, "\n".join(wrong)
+    check_page(services)
     print("ok")
 
 

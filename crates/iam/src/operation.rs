@@ -101,7 +101,10 @@ const fn call(
 }
 
 /// Parameters of AWS that must be empty here, and why.
-pub(crate) const UNSUPPORTED: [(&str, &str); 6] = [
+pub(crate) const UNSUPPORTED: [(&str, &str); 9] = [
+    ("ContextProvider", "there is no IAM Identity Center"),
+    ("IdentityCenterInstanceArn", "there is no IAM Identity Center"),
+    ("MaxSigninSessionDuration", "there is no AWS Sign-In; MaxSessionDuration limits a role's sessions"),
     ("OrderedOrganizationPolicyInputList", "there are no organisations"),
     ("PolicyExclusionList", "pass the remaining policies to SimulateCustomPolicy instead"),
     ("ProvidedContexts", "there is no IAM Identity Center"),
@@ -129,10 +132,12 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::UpdateGroup, GROUP, "GroupName NewPath NewGroupName", entities::rename),
     call(Action::DeleteGroup, GROUP, "GroupName", entities::delete),
     call(Action::CreateRole, On::New(EntityKind::Role),
-        "RoleName Path AssumeRolePolicyDocument Description MaxSessionDuration PermissionsBoundary Tags", entities::create),
+        "RoleName Path AssumeRolePolicyDocument Description MaxSessionDuration MaxSigninSessionDuration PermissionsBoundary Tags",
+        entities::create),
     call(Action::GetRole, ROLE, "RoleName", entities::get),
     call(Action::ListRoles, On::List(EntityKind::Role), "PathPrefix Marker MaxItems", entities::list),
-    call(Action::UpdateRole, ROLE, "RoleName Description MaxSessionDuration", entities::update_role),
+    call(Action::UpdateRole, ROLE,
+        "RoleName Description MaxSessionDuration MaxSigninSessionDuration ResetMaxSigninSessionDuration", entities::update_role),
     call(Action::UpdateRoleDescription, ROLE, "RoleName Description", entities::update_role_description),
     call(Action::UpdateAssumeRolePolicy, ROLE, "RoleName PolicyDocument", entities::update_trust),
     call(Action::DeleteRole, ROLE, "RoleName", entities::delete),
@@ -203,7 +208,8 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::UntagOpenIDConnectProvider, On::Provider, "OpenIDConnectProviderArn TagKeys", tags::remove),
     call(Action::ListOpenIDConnectProviderTags, On::Provider, "OpenIDConnectProviderArn Marker MaxItems", tags::list),
 
-    call(Action::CreateOpenIDConnectProvider, On::NewProvider, "Url ClientIDList ThumbprintList Tags", providers::create),
+    call(Action::CreateOpenIDConnectProvider, On::NewProvider,
+        "Url ClientIDList ThumbprintList Tags ContextProvider IdentityCenterInstanceArn", providers::create),
     call(Action::GetOpenIDConnectProvider, On::Provider, "OpenIDConnectProviderArn", providers::get),
     call(Action::ListOpenIDConnectProviders, On::Whole, "", providers::list),
     call(Action::DeleteOpenIDConnectProvider, On::Provider, "OpenIDConnectProviderArn", providers::delete),

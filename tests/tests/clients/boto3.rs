@@ -1,8 +1,9 @@
 //! boto3 as the scripts use it that people write and copy: each is a file in `tests/python`.
 
 use e2e::bucket::unique_name;
-use e2e::program::{python, script_passes};
+use e2e::program::{python, run, script_in, script_passes};
 use e2e::server::{Options, Server, binary, scratch_dir};
+use std::collections::HashMap;
 
 over_http_and_https!(
     boto3_restores_versions_by_copying_them_onto_their_keys,
@@ -152,9 +153,23 @@ fn boto3_stores_objects_and_parts_with_the_newer_checksums(server: &Server) {
     passes_on(server, "checksums.py");
 }
 
+// s3-rules 13, 33, 43
 #[test]
 fn botocore_can_send_nothing_that_is_silently_ignored() {
-    passes("service_model.py");
+    let ring = format!("team = {}=", "A".repeat(43));
+    let options = Options::default().https().args(&["--access-log", "--acls", "s3", "--sse-c", "allow"]);
+    let (mut server, home) = (Server::start_with(options.env("ESKER_KEY_RING", &ring)), scratch_dir());
+    let printed = run(&mut script_in(home.path(), &server, "service_model.py", &[])).success();
+    server.sigterm_and_wait();
+    let logs = server.logs();
+    let lines = logs.lines().filter(|line| line.contains("esker_access"));
+    let by_id: HashMap<&str, &str> =
+        lines.filter_map(|line| line.split_once("{id=")?.1.split_once(' ')).collect();
+    for refusal in printed.strip_suffix("\nok\n").expect("it ran to its end").lines() {
+        let (id, subject) = refusal.split_once(' ').expect("an id");
+        let line = by_id[id];
+        assert!(line.contains(subject) && line.contains(" reason="), "{subject}: {line}");
+    }
 }
 
 #[test]
