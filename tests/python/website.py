@@ -110,6 +110,9 @@ def redirects_hold_on_every_way_to_an_object() -> None:
                 assert redirect(path, method=method, **headers) == (301, "/docs/"), (method, path, headers)
     # A download that is resumed must not go on with another page.
     assert (visit("/", range="bytes=9999-").status, visit("/", if_match='"other"').status) == (416, 412)
+    for missing_too in ("/not%20yet?from=404", f"http://{HOST}/not%20yet"):
+        s3.put_object(Bucket="blog", Key="404.html", WebsiteRedirectLocation=missing_too)
+        assert (visit("/nothing").status, visit("/not%20yet").status) == (301, 404)
 
 
 def redirects() -> None:

@@ -145,7 +145,7 @@ impl Reader<'_> {
         {
             // After a 412 or 416, a client that resumes a download would take the redirect or the ETag for its object's.
             if let Some(moved) = redirect_of(&page) {
-                return if is_unserved { Ok(moved) } else { Err(error) };
+                return if is_unserved && !leads_back(&moved, visit) { Ok(moved) } else { Err(error) };
             }
             if !is_unserved {
                 page.headers_mut().remove(header::ETAG);
@@ -201,6 +201,15 @@ impl Reader<'_> {
             _ => error,
         })
     }
+}
+
+/// Whether a redirect leads to the visited page again. Browsers would remember that loop.
+fn leads_back(moved: &Reply, visit: &Visit<'_>) -> bool {
+    let location = String::from_utf8_lossy(moved.headers()[header::LOCATION].as_bytes());
+    let origin = format!("{}://{}", visit.protocol, visit.host);
+    let target = location.strip_prefix(origin.as_str()).unwrap_or(&location);
+    let path = target.split(['?', '#']).next().filter(|path| !path.is_empty()).unwrap_or("/");
+    path.starts_with('/') && key_of(path).is_ok_and(|key| key == visit.key)
 }
 
 /// The redirect that an object stands for, if any.
