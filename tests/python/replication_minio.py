@@ -58,14 +58,14 @@ def no_key_harms_another(far: Store, role: str) -> None:
     assert completed(far, "paths") == (first | harmless | {"deleted/x"}) - {"c d/e"}
 
 
-def one_of_two_keys_in_flight_arrives(far: Store, role: str) -> None:
+def a_scan_keeps_a_folder_rather_than_its_namesake(far: Store, role: str) -> None:
     for store in [esker, far]:
         store.create("pairs")
     for number in range(10):
         for key in [f"{number}", f"{number}/below"]:
             esker.put("pairs", key, key)
     put_rules("pairs", role, rule("pairs", more=EXISTING))
-    assert len(completed(far, "pairs")) == 10
+    assert completed(far, "pairs") == {f"{number}/below" for number in range(10)}
 
 
 def copies_take_the_default_key(far: Store, role: str, bucket: str) -> None:
@@ -103,7 +103,7 @@ def limited_user(far: Store) -> Store:
 with minio() as started:
     root = add_target("root", started)
     no_key_harms_another(started, root)
-    one_of_two_keys_in_flight_arrives(started, root)
+    a_scan_keeps_a_folder_rather_than_its_namesake(started, root)
     copies_take_the_default_key(started, root, "kms")
     copies_take_the_default_key(started, add_target("writer", limited_user(started)), "limited")
 print("ok")

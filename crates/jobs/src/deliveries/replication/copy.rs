@@ -3,7 +3,7 @@
 use super::encryption::ENCRYPTION;
 use super::paths::Turn;
 use super::upload::{Destination, Fault};
-use super::{Attribute, Job, Task, Work};
+use super::{Attribute, Job, SCAN_PAGE, Task, Work};
 use crate::deliveries::Deliveries;
 use crate::deliveries::courier::Recipient;
 use crate::deliveries::destination::IN_FLIGHT_MAX;
@@ -21,6 +21,8 @@ use esker_objects::Objects;
 use esker_objects::authorize::{Allowed, Sender};
 use esker_objects::find_version::{Found, FoundObject, Wanted};
 use esker_objects::replication::Candidate;
+use esker_objects::route::Route;
+use esker_objects::walk::{List, Position, Walk};
 use esker_s3::replication::ReplicationRule;
 use esker_s3::request::operation::{BucketConfiguration, ConfigurationOperation};
 use esker_s3::request::{ObjectHeaders, Operation};
@@ -195,8 +197,29 @@ impl Copier {
                 Err(Fault::Leave(MAY_BE_NEWER.to_owned()))
             }
             (None, Some(_)) => self.delete(key).await,
+            (Some(_), None) if matches!(work, Work::Compare(_)) && self.would_hide_folder(key).await? => Err(
+                Fault::Leave("Rename this key: with it, MinIO would not list the keys below it.".to_owned()),
+            ),
             (Some(_), _) => self.put(allowed, version).await,
         }
+    }
+
+    /// A scan reaches `a` before all of `a/`, whichever is older. One object is the smaller loss.
+    async fn would_hide_folder(&self, key: &ObjectKey) -> Result<bool, Fault> {
+        if !self.destination.is_minio() || key.as_str().ends_with('/') {
+            return Ok(false);
+        }
+        let (id, folder) = (&self.job.id, format!("{}/", key.as_str()));
+        let walk =
+            Walk { route: Route { group: id.group, bucket: id.bucket }, prefix: &folder, limit: SCAN_PAGE };
+        let (entries, _) =
+            walk.versions(&self.objects, &Position::start(id.name.as_str(), List::Versions)).await?;
+        let has_objects = entries.iter().filter(|it| it.latest && it.key.as_str() != folder).any(|it| {
+            let object = it.record.object();
+            let version = Candidate { key: it.key.as_str(), sequence: it.sequence, tags: None, object };
+            object.is_some() && self.job.rules.rule(self.job.destination(), version).is_some()
+        });
+        Ok(has_objects && !self.destination.has_versions(key.as_str()).await?)
     }
 
     /// Whether a reply to HEAD shows this object. With SSE-KMS there, or after an import here, equal bytes can have another ETag.

@@ -139,7 +139,7 @@ impl Destination {
         Ok(if below.is_some() && !self.has_versions(key).await? { below } else { None })
     }
 
-    async fn has_versions(&self, key: &str) -> Result<bool, Fault> {
+    pub(super) async fn has_versions(&self, key: &str) -> Result<bool, Fault> {
         let head = Request::object(Method::HEAD, &self.bucket, key).header(REPLICA_HEADER, "true");
         match self.client.exchange(head).await {
             Ok(reply) if reply.status().is_success() => Ok(true),
