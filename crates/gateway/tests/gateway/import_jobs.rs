@@ -330,8 +330,12 @@ async fn bytes_that_contradict_their_etag_need_consent_and_two_equal_reads() {
     let job = import(&world, "copy", &["acceptEtags"]).await;
     assert_eq!(job["failures"][0]["reason"], esker_client::api::import::FOREIGN_ETAG);
 
-    // Its new checksum exposes damage here.
-    let flip_a_bit = || world.storage.change(world.storage.blobs().last().unwrap().0, |bytes| bytes[7] ^= 1);
+    // Its new checksum exposes damage here. The refused attempts have left blobs, too.
+    let flip_a_bit = || {
+        for (blob, _) in world.storage.blobs() {
+            world.storage.change(blob, |bytes| bytes[7] ^= 1);
+        }
+    };
     flip_a_bit();
     assert_paused(&import(&world, "finish", &["acceptLosses"]).await, "damaged or lost here");
     flip_a_bit();
