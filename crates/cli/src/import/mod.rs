@@ -51,9 +51,10 @@ pub(crate) enum ImportCommand {
     /// Copies buckets with all versions, and keeps them read-only; repeat it to resume or catch up
     Copy(CopyArgs),
     /// Lists the buckets that are read-only until their import is finished
+    #[command(alias = "list")]
     Status {
         /// Shows only this bucket, even if its import is finished
-        #[arg(value_parser = crate::location::whole_bucket)]
+        #[arg(value_parser = status::bucket)]
         bucket: Option<String>,
     },
     /// Compares copied buckets with the source; changes nothing

@@ -45,6 +45,14 @@ pub(crate) async fn with_imports(client: &Client, status: Report) -> Report {
     )
 }
 
+/// Parses the argument, in whose place all other import commands take a URL.
+pub(super) fn bucket(text: &str) -> Result<String, String> {
+    if text.starts_with("http://") || text.starts_with("https://") {
+        return Err("this command does not ask the source; leave out its URL".to_owned());
+    }
+    crate::location::whole_bucket(text)
+}
+
 pub(super) async fn run(client: &Client, only: Option<String>) -> Result<Report, Error> {
     let (buckets, is_importing) = match only.clone() {
         None => (client.unfinished_imports().await?, true),
