@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::format::{counted, fields, table};
 use crate::report::Report;
 use crate::snapshots::{period, seconds};
-use crate::terminal::confirm_change;
+use crate::terminal::{confirm_change, note};
 use clap::{Args, Subcommand};
 use esker_client::Client;
 use serde::Serialize;
@@ -98,9 +98,11 @@ pub(crate) async fn run(cx: &Context, command: QueueCommand) -> Result<Report, E
     match command {
         QueueCommand::Add(given) => {
             let name = &given.name;
-            let added = client
-                .sqs("CreateQueue", &json!({ "QueueName": name, "Attributes": given.attributes() }))
-                .await?;
+            let input = json!({ "QueueName": name, "Attributes": given.attributes() });
+            let added = client.sqs("CreateQueue", &input).await.map_err(|error| match error.is("QueueNameExists") {
+                true => Error::from(error).with_hint("esker queue set changes an existing queue".to_owned()),
+                false => error.into(),
+            })?;
             let url = added["QueueUrl"].as_str().ok_or_else(|| Error::unreadable(&added.to_string()))?;
             let text = format!(
                 "{url}\n\nSend a bucket's events to it:\n  esker bucket notification add BUCKET {name}\n"
@@ -118,7 +120,9 @@ pub(crate) async fn run(cx: &Context, command: QueueCommand) -> Result<Report, E
             Ok(Report::new(format!("{name} is changed\n"), &json!({ "name": name, "changed": true })))
         }
         QueueCommand::Purge(given) => delete(client, &given, "PurgeQueue", "purged").await,
-        QueueCommand::Remove(given) => delete(client, &given, "DeleteQueue", "removed").await,
+        QueueCommand::Remove(given) => delete(client, &given, "DeleteQueue", "removed").await.inspect(|_| {
+            note("esker: note: any rules that name it stay, and their events wait; see esker bucket notification list BUCKET");
+        }),
     }
 }
 

@@ -49,6 +49,7 @@ fn rules_and_queues(terminal: &Terminal) {
     for (line, says) in [
         ("add site missing", "no such queue"),
         ("add site pictures --event putt", "putt"),
+        ("add site pictures --event put,get", "no events for reads"),
         ("add site pictures --id a&b", "same Id"),
         ("add site http://127.0.0.1/hook", "esker target add"),
         ("remove site missing", "has no rule"),
@@ -60,6 +61,7 @@ fn rules_and_queues(terminal: &Terminal) {
     let id = terminal.text(add, "/rule/id");
     terminal.check(&[
         (add, "/added", json!(false)),
+        (&add.replace("pictures", "arn:minio:sqs::pictures:webhook"), "/added", json!(false)),
         ("bucket notification list site", "/rules/0/prefix", json!(" a%20<b> ")),
         ("bucket show site", "/notificationRules/1/arn", terminal.get("queue show pictures", "/arn")),
     ]);

@@ -636,6 +636,8 @@ fn other_spellings_work_and_slips_are_named() {
         ("undo photos --at one --dry-run", 0, ""),
         ("undo ls photos", 0, ""),
         ("mirror ls", 0, ""),
+        ("import ls", 0, ""),
+        ("bucket event ls photos", 0, ""),
         ("user create anna", 0, ""),
         ("key add anna --service --expires 9000", 0, "9000 has no unit, so it is read as seconds"),
         ("bucket quota photos 10", 0, "10 has no unit, so it is read as bytes"),

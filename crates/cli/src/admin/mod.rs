@@ -67,7 +67,7 @@ enum AnyCommand {
 pub(crate) const HELP: &str = "\
 Every command works with the S3 address and your keys, as the aws command finds them: by
 AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profile in ~/.aws. Root
-may do everything; a user needs the permission of the same name, such as esker:DrainNode.
+may do everything; a user needs esker:GetStatus and the command's own, such as esker:DrainNode.
 
 If a cluster's secret is set, and no flag gives a URL or a profile, the cluster port is asked
 instead: --endpoint HOST:PORT, or that of the node on this machine (ESKER_CLUSTER_ADDRESS, or
@@ -75,8 +75,8 @@ cluster_address in --config). It answers even if no gateway does, or the keys ar
 
 Name a node by its id, by the beginning of its id, or by its address.
 
-Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer, 4 wrong secret or cluster,
-5 no such node. With status --check: 6 problems, 7 only warnings.
+Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer, 4 not permitted, or wrong
+secret or cluster, 5 no such node. With status --check: 6 problems, 7 only warnings.
 
 Examples:
   esker admin status --endpoint http://10.0.0.1:9000

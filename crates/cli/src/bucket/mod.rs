@@ -58,7 +58,7 @@ pub(crate) enum BucketCommand {
     /// Shows whether a bucket keeps versions, and turns that on or off
     Versioning(versioning::VersioningArgs),
     /// Adds, lists and removes the rules that send a bucket's events to queues and targets
-    #[command(subcommand)]
+    #[command(subcommand, alias = "event")]
     Notification(notifications::NotificationCommand),
     /// Sets, shows and removes a bucket's static website
     #[command(subcommand)]

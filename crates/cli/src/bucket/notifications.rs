@@ -8,7 +8,7 @@ use crate::report::Report;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use esker_client::{Client, Fields as _, Method, Request};
-use esker_s3::notification::is_target_name;
+use esker_s3::notification::{TargetArn, is_target_name};
 use esker_s3::printable::printable;
 use esker_s3::xml::{Element, Writer};
 use serde::Serialize;
@@ -74,6 +74,7 @@ fn name_or_arn(text: &str) -> Result<String, &'static str> {
 fn event_name(given: &str) -> String {
     match given {
         "put" => "s3:ObjectCreated:*".to_owned(),
+        "get" => "s3:ObjectAccessed:*".to_owned(),
         "delete" => "s3:ObjectRemoved:*".to_owned(),
         _ => format!("s3:{}", given.strip_prefix("s3:").unwrap_or(given)),
     }
@@ -119,8 +120,14 @@ impl Rule {
     /// Whether it is the wanted rule, which may leave its id to the server.
     fn satisfies(&self, wanted: &Rule) -> bool {
         let Rule { id, arn, events, prefix, suffix } = wanted;
-        (id.is_empty() || *id == self.id)
-            && (arn, events, prefix, suffix) == (&self.arn, &self.events, &self.prefix, &self.suffix)
+        // MinIO's form of an ARN names no account.
+        let is_same_target =
+            TargetArn::parse(arn).ok().zip(TargetArn::parse(&self.arn).ok()).is_some_and(|(one, other)| {
+                one == other || (one.name == other.name && (one.account.is_none() || other.account.is_none()))
+            });
+        is_same_target
+            && (id.is_empty() || *id == self.id)
+            && (events, prefix, suffix) == (&self.events, &self.prefix, &self.suffix)
     }
 }
 
@@ -161,6 +168,11 @@ async fn add(client: &Client, given: NewRule) -> Result<Report, Error> {
         prefix: location.prefix.clone(),
         suffix: given.suffix.unwrap_or_default(),
     };
+    if wanted.events.iter().any(|event| event.starts_with("s3:ObjectAccessed:")) {
+        return Err(Error::Usage(
+            "Esker sends no events for reads; leave get and s3:ObjectAccessed out of --event".to_owned(),
+        ));
+    }
     let is_new = !stored.iter().any(|rule| Rule::read(rule).satisfies(&wanted));
     if is_new && let Err(error) = client.send(put(bucket, &stored, Some(&wanted))).await {
         // The server checks all rules again, and names only the ARN.
