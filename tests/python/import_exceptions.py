@@ -11,7 +11,16 @@ from pathlib import Path
 from uuid import UUID
 
 from console_client import Client
-from importing import MIB, assert_alike, dated, esker, is_filling, outcome, run_esker, run_import
+from importing import (
+    MIB,
+    assert_alike,
+    dated,
+    esker,
+    is_filling,
+    outcome,
+    run_esker,
+    run_import,
+)
 from peers import Mc, code_blocks, minio, other_esker, run
 from relay import Relay
 from stores import CA_FILE, Reply, Store, crc32, eventually, path_of
