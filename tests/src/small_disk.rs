@@ -30,9 +30,13 @@ impl SmallDisk {
         SmallDisk::at(&root.join(format!("node-{}", index + 1)))
     }
 
-    /// Takes all space but so many bytes, and never more: a write that found none would end the node.
+    /// Takes all space but so many bytes, and never more: a write that found none would end the node. What an earlier call
+    /// took is given back as far as needed.
     pub fn fill(&self, left: u64) {
-        let mut file = std::fs::File::create(self.filler()).expect("it is ours");
+        let mut file =
+            std::fs::File::options().create(true).append(true).open(self.filler()).expect("it is ours");
+        let taken = file.metadata().expect("it is open").len();
+        file.set_len(taken.saturating_sub(left.saturating_sub(self.free_bytes()))).expect("it shrinks");
         let piece = [7; 64 << 10];
         loop {
             let surplus = usize::try_from(self.free_bytes().saturating_sub(left)).expect("it is small");

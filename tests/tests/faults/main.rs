@@ -18,6 +18,7 @@ mod devices;
 mod disk_nodes;
 mod disks;
 mod freezes;
+mod full_index;
 mod groups;
 mod growth;
 mod idle_disks;
