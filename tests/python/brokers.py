@@ -62,14 +62,16 @@ def nats_server(port: int) -> Iterator[Callable[..., Any]]:
         async with await nats.connect(f"tls://127.0.0.1:{port}", user=USER, password=PASSWORD, tls=tls, allow_reconnect=False) as client:
             return await getattr(client.jetstream(), method)(*arguments, **named)
 
+    user = {"user": USER, "password": PASSWORD, "permissions": {"publish": {"deny": ["forbidden"]}}}
+    Path("nats.conf").write_text("authorization " + json.dumps({"users": [user]}))
     command = ["/usr/sbin/nats-server", "--addr", "127.0.0.1", "--port", str(port), "--jetstream", "--store_dir", "nats-data"]
-    command += ["--user", USER, "--pass", PASSWORD, "--tls", "--tlscert", str(TLS_FILES / "server.pem"), "--tlskey", str(TLS_FILES / "server.key")]
+    command += ["--config", "nats.conf", "--tls", "--tlscert", str(TLS_FILES / "server.pem"), "--tlskey", str(TLS_FILES / "server.key")]
     with listening(command, port):
         yield lambda *arguments, **named: asyncio.run(call(*arguments, **named))
 
 
 @contextmanager
-def rabbitmq(port: int, tls_port: int) -> Iterator[Any]:
+def rabbitmq(port: int, tls_port: int, settings: str = "") -> Iterator[Any]:
     """Yields a channel to the virtual host `files`."""
     Path("rabbitmq.conf").write_text(f"""
 listeners.tcp.default = 127.0.0.1:{port}
@@ -80,6 +82,7 @@ ssl_options.keyfile = {TLS_FILES / "server.key"}
 default_user = {USER}
 default_pass = {PASSWORD}
 default_vhost = files
+{settings}
 """)
     with own_port() as epmd, own_port() as distribution:
         files = {"CONF_ENV_FILE": "none", "CONFIG_FILE": "rabbitmq.conf", "ENABLED_PLUGINS_FILE": "plugins", "MNESIA_BASE": "data", "LOG_BASE": "."}
@@ -163,6 +166,8 @@ def jetstream(name: str) -> None:
         with nats_server(port) as call:
             fails(f"{name}-wrong", "authorization violation")
             fails(name, "no JetStream stream")
+            add(f"{name}-forbidden", url.replace("s3.events", "forbidden"))
+            fails(f"{name}-forbidden", "Permissions Violation for Publish")
             call("add_stream", name="events", subjects=["s3.events"])
 
             def received() -> Received:
@@ -206,10 +211,19 @@ def amqp(name: str) -> None:
             arrives_in_order(received)
 
 
+def amqp_alarm(name: str) -> None:
+    with own_port() as port, own_port() as tls_port, rabbitmq(port, tls_port, "disk_free_limit.absolute = 1000000GB") as channel:
+        channel.queue_declare("events")
+        add(name, f"amqp://127.0.0.1:{port}/files?key=events")
+        fails(name, "disk or memory alarm")
+
+
 def kafka(name: str) -> None:
     producer, hosts = kafka_cluster()
-    with own_port() as closed:
-        target("add", name, f"kafka://127.0.0.1:{closed},{hosts}/events")
+    with own_port() as closed, socket.create_server(("127.0.0.1", 0)) as silent:
+        # So many that a client which tried them in random order would hardly ever get through.
+        frozen = f"127.0.0.1:{silent.getsockname()[1]}," * 20
+        target("add", name, f"kafka://127.0.0.1:{closed},{frozen}{hosts}/events")
         write_backlog(name, "kafka")
         fails(name, "topic events is missing")
         partitions = producer.list_topics("events", timeout=30).topics["events"].partitions

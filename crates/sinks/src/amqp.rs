@@ -67,6 +67,10 @@ pub(crate) struct Link {
 impl Broker for Amqp {
     type Connection = Link;
 
+    // RabbitMQ sends its reason only to clients that announce `connection.blocked`, which amqprs has no way to do.
+    const SILENCE_HINT: &'static str = ", although it accepted the connection; RabbitMQ blocks publishers during a disk or \
+                                        memory alarm, so run rabbitmq-diagnostics alarms";
+
     async fn connect(&self) -> Result<Link, String> {
         let link = async {
             let (connection, confirms) = (Connection::open(&self.connect).await?, Confirms::default());

@@ -6,16 +6,22 @@ use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 /// Shorter than a send's deadline, so that the error can say which step was late.
 pub(crate) const CONNECT_DEADLINE: Duration = Duration::from_secs(8);
+/// Most unconfirmed messages of all buckets together. More would only spend their deadlines in the broker's input.
+const IN_FLIGHT_MAX: usize = 1024;
 
 /// One protocol.
 #[async_trait]
 pub(crate) trait Broker: Send + Sync + 'static {
     /// Closes when it is dropped.
     type Connection: Send + Sync;
+
+    /// Appended to the error if the broker accepts a connection, and then says nothing about a message.
+    const SILENCE_HINT: &'static str = "";
 
     async fn connect(&self) -> Result<Self::Connection, String>;
 
@@ -28,7 +34,12 @@ pub(crate) trait Broker: Send + Sync + 'static {
 
 pub(crate) fn sink(broker: impl Broker, secret: Option<&str>) -> Arc<dyn Sink> {
     let password = secret.map(|secret| secret.split_once(':').map_or(secret, |(_, rest)| rest).to_owned());
-    Arc::new(BrokerSink { broker: Arc::new(broker), password, current: Mutex::default() })
+    Arc::new(BrokerSink {
+        broker: Arc::new(broker),
+        password,
+        current: Mutex::default(),
+        in_flight: Semaphore::new(IN_FLIGHT_MAX),
+    })
 }
 
 /// An attempt to connect, whose outcome all concurrent sends share.
@@ -39,6 +50,7 @@ struct BrokerSink<B: Broker> {
     /// Removed from errors, in case a broker quotes it.
     password: Option<String>,
     current: Mutex<Option<Attempt<B>>>,
+    in_flight: Semaphore,
 }
 
 impl<B: Broker> BrokerSink<B> {
@@ -82,6 +94,7 @@ impl<B: Broker> Drop for Unconfirmed<'_, B> {
 #[async_trait]
 impl<B: Broker> Sink for BrokerSink<B> {
     async fn send(&self, message: &Message) -> Result<(), SinkError> {
+        let _permit = self.in_flight.acquire().await;
         let attempt = self.attempt();
         let connecting = Shared::clone(&attempt);
         let mut unconfirmed = Unconfirmed { sink: self, attempt: Some(attempt) };
@@ -89,7 +102,8 @@ impl<B: Broker> Sink for BrokerSink<B> {
             let connection = connecting.await.map_err(|why| format!("can't connect to the broker: {why}"))?;
             self.broker.publish(&connection, message).await
         };
-        timeout(DEADLINE, sending).await.map_err(|_| SinkError::late())?.map_err(|why| {
+        let late = |_| SinkError(SinkError::late().0 + B::SILENCE_HINT);
+        timeout(DEADLINE, sending).await.map_err(late)?.map_err(|why| {
             SinkError(self.password.iter().fold(why, |why, password| why.replace(password, "***"))).tidied()
         })?;
         unconfirmed.attempt = None;
@@ -145,5 +159,10 @@ mod tests {
         assert!(timeout(Duration::from_secs(1), send("hang")).await.is_err());
         send("confirm").await.unwrap();
         assert_eq!(connections.load(Relaxed), 5);
+
+        // The deadline of a send begins with its turn.
+        let began = tokio::time::Instant::now();
+        join_all((0..=IN_FLIGHT_MAX).map(|_| send("hang"))).await;
+        assert_eq!(began.elapsed().as_secs(), 2 * DEADLINE.as_secs());
     }
 }

@@ -1,24 +1,31 @@
 //! Kafka: records keyed by bucket and key, confirmed by all in-sync replicas. rskafka always asks for `acks=all`.
 
 use crate::address::{Address, Host, is_name, user_and_password};
+use crate::batcher::{BatchError, Batcher};
 use crate::broker::Broker;
 use crate::{Message, SinkError};
 use async_trait::async_trait;
 use esker_env::Clock;
 use esker_tls::ClientTls;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use rskafka::BackoffConfig;
 use rskafka::chrono::DateTime;
-use rskafka::client::partition::{Compression, PartitionClient, UnknownTopicHandling};
+use rskafka::client::error::{Error, ProtocolError};
+use rskafka::client::partition::{Compression, UnknownTopicHandling};
 use rskafka::client::{Client, ClientBuilder, Credentials, SaslConfig};
 use rskafka::record::Record;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
+use tokio::time::timeout;
 
 const DEFAULT_PORT: u16 = 9092;
 const TOPIC_BYTES_MAX: usize = 249;
 /// The largest reply is the list of all topics.
 const REPLY_BYTES_MAX: usize = 32 << 20;
+/// Less than connecting may take, so that a silent host does not hide the errors of the others.
+const HOST_DEADLINE: Duration = Duration::from_secs(7);
 /// Enough to follow a new leader, or to replace a connection that the broker closed as idle.
 const RETRIES: BackoffConfig = BackoffConfig {
     init_backoff: Duration::from_millis(100),
@@ -68,21 +75,26 @@ impl Kafka {
             };
         Ok(Kafka { hosts, topic, sasl, tls, clock })
     }
-}
 
-/// A cluster's client, and one for each partition that has been used.
-pub(crate) struct Partitions {
-    client: Client,
-    /// Never empty.
-    by_number: Vec<OnceCell<PartitionClient>>,
-}
+    /// Tries all hosts at once. The library would try them in turn, and wait for a silent one without end.
+    async fn first_client(&self) -> Result<Client, String> {
+        let mut attempts = FuturesUnordered::new();
+        for host in &self.hosts {
+            attempts.push(self.client(host));
+        }
+        let mut errors = Vec::new();
+        while let Some(outcome) = attempts.next().await {
+            match outcome {
+                Ok(client) => return Ok(client),
+                Err(why) => errors.push(why),
+            }
+        }
+        errors.dedup();
+        Err(errors.join("; "))
+    }
 
-#[async_trait]
-impl Broker for Kafka {
-    type Connection = Partitions;
-
-    async fn connect(&self) -> Result<Partitions, String> {
-        let builder = ClientBuilder::new(self.hosts.clone()).client_id("esker");
+    async fn client(&self, host: &str) -> Result<Client, String> {
+        let builder = ClientBuilder::new(vec![host.to_owned()]).client_id("esker");
         let mut builder = builder.backoff_config(RETRIES).max_message_size(REPLY_BYTES_MAX);
         if let Some(tls) = &self.tls {
             builder = builder.tls_config(tls.config());
@@ -90,7 +102,35 @@ impl Broker for Kafka {
         if let Some(sasl) = &self.sasl {
             builder = builder.sasl_config(sasl.clone());
         }
-        let client = builder.build().await.map_err(explain)?;
+        let silent = |_| format!("no answer from {host} within {} s", HOST_DEADLINE.as_secs());
+        timeout(HOST_DEADLINE, builder.build()).await.map_err(silent)?.map_err(explain)
+    }
+
+    async fn producer(&self, client: &Client, number: i32) -> Result<Batcher<Record>, String> {
+        let partition = client.partition_client(&self.topic, number, UnknownTopicHandling::Error).await;
+        let partition = Arc::new(partition.map_err(explain)?);
+        Ok(Batcher::start(move |records| {
+            let partition = Arc::clone(&partition);
+            async move {
+                partition.produce(records, Compression::NoCompression).await.map(drop).map_err(batch_error)
+            }
+        }))
+    }
+}
+
+/// A cluster's client, and a producer for each partition that has been used.
+pub(crate) struct Partitions {
+    client: Client,
+    /// Never empty.
+    by_number: Vec<OnceCell<Batcher<Record>>>,
+}
+
+#[async_trait]
+impl Broker for Kafka {
+    type Connection = Partitions;
+
+    async fn connect(&self) -> Result<Partitions, String> {
+        let client = self.first_client().await?;
         let topics = client.list_topics().await.map_err(explain)?;
         match topics.iter().find(|topic| topic.name == self.topic && !topic.partitions.is_empty()) {
             Some(topic) => Ok(Partitions {
@@ -118,16 +158,17 @@ impl Broker for Kafka {
         };
         let index = (murmur2(message.key.as_bytes()) & 0x7fff_ffff) as usize % partitions.by_number.len();
         let number = i32::try_from(index).unwrap_or_default();
-        let open = || partitions.client.partition_client(&self.topic, number, UnknownTopicHandling::Error);
-        let produced = async {
-            let partition = partitions.by_number[index].get_or_try_init(open).await?;
-            partition.produce(vec![record], Compression::NoCompression).await
-        };
-        produced
-            .await
-            .map(drop)
-            .map_err(|error| format!("Kafka did not confirm the event: {}", explain(error)))
+        let open = || self.producer(&partitions.client, number);
+        let produced = async { partitions.by_number[index].get_or_try_init(open).await?.send(record).await };
+        produced.await.map_err(|why| format!("Kafka did not confirm the event: {why}"))
     }
+}
+
+fn batch_error(error: Error) -> BatchError {
+    use ProtocolError::{MessageTooLarge, RecordListTooLarge};
+    let is_too_large =
+        matches!(error, Error::ServerError { protocol_error: MessageTooLarge | RecordListTooLarge, .. });
+    BatchError { reason: explain(error), is_too_large }
 }
 
 /// The library's text, without the prefixes that its retries add.

@@ -8,6 +8,7 @@
 
 mod address;
 mod amqp;
+mod batcher;
 mod broker;
 mod kafka;
 mod nats;

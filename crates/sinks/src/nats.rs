@@ -7,10 +7,11 @@ use async_nats::connection::State;
 use async_nats::jetstream::context::{PublishError, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::{self, Context};
-use async_nats::{Client, ConnectErrorKind, ConnectOptions};
+use async_nats::{Client, ConnectErrorKind, ConnectOptions, Event, ServerError};
 use async_trait::async_trait;
 use esker_tls::ClientTls;
 use std::sync::Arc;
+use tokio::sync::watch;
 
 const DEFAULT_PORT: u16 = 4222;
 
@@ -53,9 +54,16 @@ impl Nats {
     }
 }
 
+pub(crate) struct Link {
+    client: Client,
+    context: Context,
+    /// The server's last error. It reports a forbidden subject in this way, and never answers the message.
+    error: watch::Receiver<Option<String>>,
+}
+
 #[async_trait]
 impl Broker for Nats {
-    type Connection = (Client, Context);
+    type Connection = Link;
 
     async fn connect(&self) -> Result<Self::Connection, String> {
         let options = match &self.login {
@@ -65,6 +73,13 @@ impl Broker for Nats {
                 ConnectOptions::with_user_and_password(user.clone(), password.clone())
             }
         };
+        let (errors, error) = watch::channel(None);
+        let options = options.event_callback(move |event| {
+            if let Event::ServerError(ServerError::Other(why)) = event {
+                errors.send_replace(Some(why));
+            }
+            std::future::ready(())
+        });
         // To the library, zero reconnects means no limit.
         let mut options = options
             .name("esker")
@@ -85,14 +100,14 @@ impl Broker for Nats {
         })?;
         let mut context = jetstream::new(client.clone());
         context.set_timeout(DEADLINE);
-        Ok((client, context))
+        Ok(Link { client, context, error })
     }
 
-    fn is_open((client, _): &Self::Connection) -> bool {
-        client.connection_state() == State::Connected
+    fn is_open(link: &Link) -> bool {
+        link.client.connection_state() == State::Connected && link.error.borrow().is_none()
     }
 
-    async fn publish(&self, (_, context): &Self::Connection, message: &Message) -> Result<(), String> {
+    async fn publish(&self, link: &Link, message: &Message) -> Result<(), String> {
         let publish = PublishMessage::build().payload(message.body.clone()).message_id(message.header_id());
         let explain = |error: PublishError| match error.kind() {
             PublishErrorKind::StreamNotFound => {
@@ -100,7 +115,13 @@ impl Broker for Nats {
             }
             _ => format!("JetStream did not confirm the event: {error}"),
         };
-        let acknowledgement = context.send_publish(self.subject.clone(), publish).await.map_err(explain)?;
-        acknowledgement.await.map(drop).map_err(explain)
+        let acknowledged = async { link.context.send_publish(self.subject.clone(), publish).await?.await };
+        let mut error = link.error.clone();
+        let refused = async { error.wait_for(Option::is_some).await.ok().and_then(|why| why.clone()) };
+        tokio::select! {
+            biased;
+            outcome = acknowledged => outcome.map(drop).map_err(explain),
+            Some(why) = refused => Err(format!("NATS refused the event: {why}")),
+        }
     }
 }
