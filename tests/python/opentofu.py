@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import boto3
 from peers import code_blocks, environment, run
 from stores import PATIENCE, Store, eventually
 
@@ -21,6 +22,36 @@ resource "aws_iam_user_policy" "app" {
     Version   = "2012-10-17"
     Statement = [{ Effect = "Allow", Action = "s3:GetObject", Resource = "${aws_s3_bucket.photos.arn}/*" }]
   })
+}
+"""
+QUEUE = """
+resource "aws_sqs_queue" "uploads" {
+  name = "uploads"
+}
+
+resource "aws_sqs_queue_policy" "uploads" {
+  queue_url = aws_sqs_queue.uploads.id
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect    = "Allow"
+      Principal = { Service = "s3.amazonaws.com" }
+      Action    = "sqs:SendMessage"
+      Resource  = aws_sqs_queue.uploads.arn
+      Condition = { ArnEquals = { "aws:SourceArn" = aws_s3_bucket.photos.arn } }
+    }]
+  })
+}
+
+resource "aws_s3_bucket_notification" "uploads" {
+  bucket     = aws_s3_bucket.photos.id
+  depends_on = [aws_sqs_queue_policy.uploads]
+  queue {
+    queue_arn     = aws_sqs_queue.uploads.arn
+    events        = ["s3:ObjectCreated:*"]
+    filter_prefix = "day%3D"
+    filter_suffix = ".jpg"
+  }
 }
 """
 
@@ -65,12 +96,16 @@ def provider() -> None:
     """The program in ESKER_AWS_PROVIDER creates resources, reads them back without a difference, and destroys them."""
     assert os.environ.get("ESKER_AWS_PROVIDER"), "set ESKER_AWS_PROVIDER to the program terraform-provider-aws"
     (plugins / "terraform-provider-aws").symlink_to(os.environ["ESKER_AWS_PROVIDER"])
-    Path("main.tf").write_text(example("provider") + USER)
-    assert "4 added" in tofu("apply -auto-approve")
+    Path("main.tf").write_text(example("provider") + USER + QUEUE)
+    assert "7 added" in tofu("apply -auto-approve")
     assert esker.ok("GET", "/photos?versioning").texts("Status") == ["Enabled"]
     assert esker.ok("GET", "/photos?tagging").texts("Value") == ["red"]
     assert "No changes" in tofu("plan -detailed-exitcode")
-    assert "4 destroyed" in tofu("destroy -auto-approve")
+    version = esker.put("photos", "day=1/cat.jpg", "meow")
+    queue = boto3.resource("sqs", endpoint_url=esker.url).get_queue_by_name(QueueName="uploads")
+    eventually("the event", lambda: any("day%3D1/cat.jpg" in message.body for message in queue.receive_messages()))
+    esker.ok("DELETE", f"/photos/day%3D1/cat.jpg?versionId={version}")
+    assert "7 destroyed" in tofu("destroy -auto-approve")
     assert esker.send("HEAD", "/photos").status == 404
 
 

@@ -9,7 +9,7 @@ from urllib.parse import unquote_plus
 
 import boto3
 from common import CONFIG, client, fails, policy_of
-from stores import eventually
+from stores import Store, eventually
 
 NAME = sys.argv[1]
 s3, sqs, iam = client(), boto3.client("sqs"), boto3.client("iam")
@@ -90,7 +90,7 @@ def messages(url: str) -> None:
     sqs.change_message_visibility(QueueUrl=url, ReceiptHandle=first["ReceiptHandle"], VisibilityTimeout=1)
     (again,) = receive(url)
     assert (again["MessageId"], again["Attributes"]["ApproximateReceiveCount"]) == (first["MessageId"], "2"), again
-    raises(errors.MessageNotInflight, sqs.change_message_visibility, QueueUrl=url, ReceiptHandle=first["ReceiptHandle"], VisibilityTimeout=1)
+    fails("InvalidParameterValue", sqs.change_message_visibility, QueueUrl=url, ReceiptHandle=first["ReceiptHandle"], VisibilityTimeout=1)
     raises(errors.ReceiptHandleIsInvalid, sqs.delete_message, QueueUrl=url, ReceiptHandle="nonsense")
 
     good, bad = {"Id": "good", "ReceiptHandle": again["ReceiptHandle"]}, {"Id": "bad", "ReceiptHandle": "nonsense"}
@@ -146,6 +146,21 @@ def limited_user() -> None:
     assert set(keys(received)) == {"public/copy"} and "private" not in str(received), received
 
 
+def revoked_bucket() -> None:
+    """Events wait while the queue's policy refuses their bucket."""
+    name = f"{NAME}-revoked"
+    s3.create_bucket(Bucket=name)
+    url = sqs.create_queue(QueueName=name)["QueueUrl"]
+    s3.put_bucket_notification_configuration(**rules(name, rule(url)), SkipDestinationValidation=True)
+    sqs.set_queue_attributes(QueueUrl=url, Attributes={"Policy": policy_of({"Effect": "Deny", "Principal": "*", "Action": "sqs:SendMessage"})})
+    s3.put_object(Bucket=name, Key="waits", Body=b"")
+    eventually("the delivery fails", lambda: b"policy must allow" in Store.esker().ok("GET", f"/_esker/Targets?action=list&name={name}").body)
+    assert receive(url, wait=0) == []
+    sqs.set_queue_attributes(QueueUrl=url, Attributes={"Policy": ""})
+    assert eventually("the event", lambda: keys(receive(url))) == ["waits"]
+
+
 lifetime()
 limited_user()
+revoked_bucket()
 print("ok")

@@ -73,7 +73,8 @@ actions! {
     "sts" { AssumeRole AssumeRoleWithWebIdentity GetCallerIdentity GetFederationToken GetSessionToken SetSourceIdentity TagSession }
     "sqs" {
         ChangeMessageVisibility CreateQueue DeleteMessage DeleteQueue GetQueueAttributes GetQueueUrl ListQueues PurgeQueue
-        ReceiveMessage SendMessage SetQueueAttributes
+        ReceiveMessage SendMessage SetQueueAttributes ListDeadLetterSourceQueues ListMessageMoveTasks ListQueueTags TagQueue
+        UntagQueue
     }
     "esker" {
         ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes

@@ -46,7 +46,7 @@ pub use operation::Operation;
 pub use ownership::{ObjectOwnership, PublicAccessBlock};
 pub use pattern::InvalidVariable;
 pub use policy::{
-    Effect, EntityName, MalformedPolicy, Policy, PolicyKind, PrincipalName, Problem, Statement,
+    Effect, EntityName, MalformedPolicy, Policy, PolicyKind, PrincipalName, Problem, QueuePolicy, Statement,
     length_without_white_space,
 };
 pub use principal::{FederatedUser, Principal, Session, UniqueId, User};

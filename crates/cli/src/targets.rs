@@ -7,7 +7,9 @@ use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::terminal::confirm_change;
 use clap::{Args, Subcommand};
-use esker_client::api::targets::{MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList, TargetName};
+use esker_client::api::targets::{
+    EventFormat, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList, TargetName,
+};
 use esker_client::{Client, text_file};
 use esker_s3::printable::printable;
 use serde_json::json;
@@ -19,7 +21,7 @@ const SECRET_FILE_BYTES_MAX: u64 = 128 << 10;
 
 pub(crate) const HELP: &str = "\
 A target is a webhook, a broker or a built-in queue. A bucket's notification rules name it by its ARN.
-Queues are made with aws sqs create-queue. A target can also be another S3 store, which replication rules name as their Role.
+Queues are made with esker queue add. A target can also be another S3 store, which replication rules name as their Role.
 
 URLs:
   https://HOST/PATH                     a webhook; also http://
@@ -42,12 +44,15 @@ pub(crate) enum TargetCommand {
         target: TargetArgs,
         /// Its address: an http, https, nats, amqp, kafka or s3+https URL without credentials
         url: String,
-        /// A file with bearer:TOKEN or hmac:KEY for a webhook, USER:PASSWORD for a broker, or ACCESS_KEY:SECRET_KEY for a store
+        /// A file with bearer:TOKEN, basic:USER:PASSWORD or hmac:KEY for a webhook, USER:PASSWORD for a broker, or ACCESS_KEY:SECRET_KEY for a store
         #[arg(long, value_name = "FILE")]
         secret_file: Option<PathBuf>,
         /// A file with the CA certificates to trust for it, in PEM
         #[arg(long, value_name = "FILE")]
         target_ca: Option<PathBuf>,
+        /// Whose event messages it gets [default: s3, or with --replace the present format]
+        #[arg(long, value_parser = ["s3", "minio"])]
+        format: Option<String>,
         /// Replaces the URL, secret and CA of an existing target; waiting events go to the new URL
         #[arg(long)]
         replace: bool,
@@ -109,8 +114,10 @@ impl TargetArgs {
 pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, Error> {
     let client = &cx.client;
     match command {
-        TargetCommand::Add { target, url, secret_file, target_ca, replace } => {
-            let secret = secret_file.as_deref().map(read_secret).transpose()?;
+        TargetCommand::Add { target, url, secret_file, target_ca, format, replace } => {
+            let format =
+                format.map(|name| if name == "minio" { EventFormat::Minio } else { EventFormat::S3 });
+            let secret = secret_file.as_deref().map(|path| read_secret(path, &url)).transpose()?;
             let ca =
                 target_ca.as_deref().map(|path| crate::ca_file::read(path, "--target-ca")).transpose()?;
             let note = match (replace, &secret, &ca) {
@@ -119,8 +126,15 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
                 (_, None, _) => "It now has no secret.\n",
                 (_, _, None) => "It now has no CA of its own.\n",
             };
-            let added = client.add_target(target.name(), &NewTarget { url, secret, ca, replace }).await?;
-            Ok(Report::new(next_steps(&target, &added) + note, &added))
+            let added =
+                client.add_target(target.name(), &NewTarget { url, secret, ca, replace, format }).await?;
+            let mut text = next_steps(&target, &added) + note;
+            if format.is_some() && !added.deliveries.is_empty() {
+                text.push_str(
+                    "If this format is new, put the notification rules of its buckets again, with new ids.\n",
+                );
+            }
+            Ok(Report::new(text, &added))
         }
         TargetCommand::List { account } => {
             let list = client.targets(account.as_deref()).await?;
@@ -172,13 +186,18 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
     }
 }
 
-fn read_secret(path: &Path) -> Result<String, Error> {
+fn read_secret(path: &Path, url: &str) -> Result<String, Error> {
     let text =
         text_file::read(path, SECRET_FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
     // A space that an editor left behind would silently become part of an HMAC key or a password.
-    let secret = text.trim_ascii();
+    let secret = text.trim();
     if secret.is_empty() || secret.contains('\n') {
-        return Err(Error::Usage(format!("{} must have exactly one line, with the secret", path.display())));
+        let form = match url {
+            _ if url.starts_with("s3") => "ACCESS_KEY:SECRET_KEY",
+            _ if url.starts_with("http") => "bearer:TOKEN, basic:USER:PASSWORD or hmac:KEY",
+            _ => "USER:PASSWORD",
+        };
+        return Err(Error::Usage(format!("{} must have exactly one line, with {form}", path.display())));
     }
     Ok(secret.to_owned())
 }
@@ -198,11 +217,9 @@ fn next_steps(given: &TargetArgs, Target { name, account, arn, kind, deliveries,
     } else if kind == STORE {
         text.push_str("If this is another store than before, put the replication rules of its buckets again to fill it.\n");
     } else if deliveries.is_empty() {
-        let rules = json!({ "QueueConfigurations": [{ "QueueArn": arn, "Events": ["s3:ObjectCreated:*"] }] });
         let _ = writeln!(
             text,
-            "Then send a bucket's events to it. This replaces the bucket's notification rules:\n  \
-             aws s3api put-bucket-notification-configuration --bucket BUCKET --notification-configuration \\\n    '{rules}'"
+            "Then send the events of a bucket to it:\n  esker bucket notification add BUCKET {name}"
         );
     }
     text
@@ -273,7 +290,10 @@ fn tables(TargetList { targets }: &TargetList) -> String {
     for target in targets {
         rows.add_row([
             target.name.clone(),
-            target.kind.clone(),
+            match target.format {
+                Some(EventFormat::Minio) => format!("{}/minio", target.kind),
+                _ => target.kind.clone(),
+            },
             target.arn.clone(),
             or_dash(target.has_secret.then_some("yes")),
             or_dash(target.messages.map(|count| count.to_string()).as_deref()),

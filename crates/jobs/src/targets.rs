@@ -5,18 +5,18 @@ use crate::request::{bucket_name, flag, required};
 use esker_access::AccountId;
 use esker_client::api::Call;
 use esker_client::api::targets::{
-    Delivery, DeliveryState, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList,
+    Delivery, DeliveryState, EventFormat, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList,
 };
 use esker_index::command::TargetChange;
 use esker_index::query::DeliveryStatus;
-use esker_index::records::{DeliveryRecord, ExternalTarget, TargetKind, TargetRecord};
+use esker_index::records::{DeliveryRecord, ExternalTarget, TargetKind, TargetOptions, TargetRecord};
 use esker_objects::Objects;
 use esker_objects::observer::audited;
 use esker_objects::targets::target_id;
 use esker_s3::notification::is_target_name;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, GroupId, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -91,14 +91,29 @@ async fn add(Context { objects, deliveries }: Context<'_>, id: &str, body: &[u8]
     if objects.identities.refreshed().await?.account_by_owner(account).is_none() {
         return Err(no_such_account(account));
     }
-    let NewTarget { url, secret, ca, replace } = parse_body(body)?;
+    let NewTarget { url, secret, ca, replace, format } = parse_body(body)?;
     let target = esker_sinks::Target { url, secret, ca };
     let checked = match target.url.starts_with("s3") {
+        true if format.is_some() => Err("a store takes no events; leave out --format".to_owned()),
         true => deliveries.open_store(&target).map(drop),
         false => esker_sinks::open(&target, Arc::clone(&objects.clock)).map(drop).map_err(|error| error.0),
     };
-    checked.map_err(|error| invalid(format!("The target is invalid: {}.", error.trim_end_matches('.'))))?;
     let existing = objects.target(id).await?;
+    let checked = match existing.as_ref().map(|record| &record.kind) {
+        Some(TargetKind::External(old))
+            if objects.target_secret(old).is_ok_and(|old| old == target.secret) =>
+        {
+            checked
+        }
+        _ => esker_sinks::check_new_secret(&target).map_err(|error| error.0).and(checked),
+    };
+    checked.map_err(|error| invalid(format!("The target is invalid: {}.", error.trim_end_matches('.'))))?;
+    if esker_sinks::secret_needs_level_six(&target) {
+        objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Six)?;
+    }
+    // Rotating a secret must not change what consumers get.
+    let had_minio_format = existing.as_ref().is_some_and(TargetRecord::has_minio_format);
+    let has_minio_format = format.map_or(had_minio_format, |format| format == EventFormat::Minio);
     // Some webhooks have a token in their path, so the audit log gets only the hosts.
     let hosts = target.url.split(['/', '?', '#']).take(3).collect::<Vec<_>>().join("/");
     let sealed = objects.seal_target(target.url, target.secret.as_deref(), target.ca)?;
@@ -115,7 +130,9 @@ async fn add(Context { objects, deliveries }: Context<'_>, id: &str, body: &[u8]
         }
     };
     audited(|notes| notes.resource = Some(format!("{verb} {id} {hosts}")));
-    objects.change_target(id, change).await
+    objects
+        .change_target_with(id, change, TargetOptions { has_minio_format, ..TargetOptions::default() })
+        .await
 }
 
 pub(crate) fn parse_body(body: &[u8]) -> Result<NewTarget, S3Error> {
@@ -123,7 +140,7 @@ pub(crate) fn parse_body(body: &[u8]) -> Result<NewTarget, S3Error> {
     let new: NewTarget = serde_json::from_slice(body).map_err(|error| {
         let (line, column) = (error.line(), error.column());
         invalid(format!(
-            "The body must be JSON with url, and optionally secret, ca and replace: line {line}, column {column}."
+            "The body must be JSON with url, and optionally secret, ca, replace and format (s3 or minio): line {line}, column {column}."
         ))
     })?;
     for (field, text, max) in [
@@ -223,6 +240,7 @@ fn describe(objects: &Objects, id: &str, record: Option<TargetRecord>) -> Target
         kind: MISSING.to_owned(),
         ..Target::default()
     };
+    let format = record.as_ref().is_some_and(TargetRecord::has_minio_format).then_some(EventFormat::Minio);
     match record.map(|record| record.kind) {
         None => missing,
         Some(TargetKind::Queue(queue)) => {
@@ -238,7 +256,7 @@ fn describe(objects: &Objects, id: &str, record: Option<TargetRecord>) -> Target
             if let Some(query) = url.find(['?', '#']).filter(|_| kind != "amqp") {
                 url.truncate(query);
             }
-            Target { kind: kind.to_owned(), url: Some(url), has_secret: secret.is_some(), ..missing }
+            Target { kind: kind.to_owned(), url: Some(url), has_secret: secret.is_some(), format, ..missing }
         }
     }
 }

@@ -39,6 +39,7 @@ pub mod refusal;
 pub mod replication;
 mod rewrite;
 pub mod route;
+pub mod subscription;
 pub mod targets;
 mod telemetry;
 pub mod undo;

@@ -141,8 +141,8 @@ impl Objects {
         self.change_queue(target, QueueChange::Delete(receipts)).await.map(drop)
     }
 
-    /// Hides up to 10 messages for so many seconds from now. Says for each whether it was in flight under its receipt; the
-    /// others are unchanged.
+    /// Hides up to 10 messages for so many seconds from now. Says for each whether its receipt is the latest, and below
+    /// format level 6 whether it was still in flight. The others are unchanged.
     ///
     /// # Errors
     /// As [`Objects::poll_queue`].
@@ -151,7 +151,11 @@ impl Objects {
         target: &str,
         changes: Vec<(Receipt, u32)>,
     ) -> Result<Vec<bool>, S3Error> {
-        match self.change_queue(target, QueueChange::SetVisibility(changes)).await? {
+        let change = match self.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Six {
+            true => QueueChange::Hide(changes),
+            false => QueueChange::SetVisibility(changes),
+        };
+        match self.change_queue(target, change).await? {
             Done::Batch { outcomes } => Ok(outcomes.iter().map(Result::is_ok).collect()),
             other => Err(unexpected(&other)),
         }

@@ -3,10 +3,10 @@
 use crate::handle::Objects;
 use crate::refusal::s3_error;
 use bytes::Bytes;
-use esker_access::AccountId;
+use esker_access::{AccountId, QueuePolicy};
 use esker_index::command::{ChangeTarget, TargetChange};
 use esker_index::query::{GetTarget, ListTargets};
-use esker_index::records::{ExternalTarget, TargetRecord};
+use esker_index::records::{ExternalTarget, TargetOptions, TargetRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 
@@ -51,9 +51,36 @@ impl Objects {
     /// # Errors
     /// The refusals of [`ChangeTarget`]; `NotImplemented` below format level 5.
     pub async fn change_target(&self, id: &str, change: TargetChange) -> Result<(), S3Error> {
-        self.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
-        let command = ChangeTarget { target: id.to_owned(), change }.into();
+        self.change_target_with(id, change, TargetOptions::default()).await
+    }
+
+    /// The same, and sets these options.
+    ///
+    /// # Errors
+    /// Also `NotImplemented` for any option below format level 6.
+    pub async fn change_target_with(
+        &self,
+        id: &str,
+        change: TargetChange,
+        options: TargetOptions,
+    ) -> Result<(), S3Error> {
+        let level = if options.is_empty() { FormatLevel::Five } else { FormatLevel::Six };
+        self.metadata.needs_level(GroupId::DIRECTORY, level)?;
+        let command = ChangeTarget { target: id.to_owned(), change, options }.into();
         self.metadata.propose(GroupId::DIRECTORY, command, None).await.map(drop).map_err(s3_error)
+    }
+
+    /// Why a queue's policy keeps a bucket of its account from sending to it, if it does.
+    pub fn queue_refusal(&self, id: &str, target: &TargetRecord, bucket: &str) -> Option<String> {
+        let (policy, region) = (QueuePolicy::parse(target.policy()?), &self.settings.region);
+        let (account, name) = id.split_once(':').unwrap_or_default();
+        let admits = policy.is_ok_and(|policy| policy.admits(region, account, name, bucket));
+        (!admits).then(|| {
+            format!(
+                "The queue's policy must allow the service s3.amazonaws.com sqs:SendMessage on arn:aws:sqs:{region}:{id} \
+                 from arn:aws:s3:::{bucket}."
+            )
+        })
     }
 
     /// An external target as its row holds it.

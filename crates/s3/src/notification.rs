@@ -1,7 +1,7 @@
 //! A bucket's notification rules: which events go to which target (changes 7, 11).
 
 use crate::error::S3Error;
-use crate::events::EventFilter;
+use crate::events::{EventFilter, is_minio_name};
 
 const NAME_BYTES_MAX: usize = 80;
 const ACCOUNT_DIGITS: usize = 12;
@@ -13,7 +13,21 @@ pub struct NotificationConfiguration {
     pub rules: Vec<NotificationRule>,
 }
 
-/// One rule. It keeps its client's spelling, since clients compare what they read with what they wrote.
+impl NotificationConfiguration {
+    /// Spells the names of filter rules as MinIO does. Its clients don't recognize S3's `Prefix` and `Suffix`.
+    pub fn spell_as_minio(&mut self) {
+        for (name, _) in self.rules.iter_mut().flat_map(|rule| &mut rule.filter_rules) {
+            name.make_ascii_lowercase();
+        }
+    }
+
+    /// Whether it calls an event by a name that only MinIO has, which releases before format level 6 can't read.
+    pub fn has_minio_names(&self) -> bool {
+        self.rules.iter().flat_map(|rule| &rule.events).any(|name| is_minio_name(name))
+    }
+}
+
+/// One rule. It keeps its client's values, since clients compare what they read with what they wrote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotificationRule {
     /// Its id, which is unique in its bucket.

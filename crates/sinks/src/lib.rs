@@ -12,7 +12,10 @@ mod batcher;
 mod broker;
 mod kafka;
 mod nats;
+mod secret;
 mod webhook;
+
+pub use secret::{check_new_secret, secret_needs_level_six};
 
 use address::Address;
 use bytes::Bytes;
@@ -48,7 +51,7 @@ const SCHEMES: [(&str, &str, bool); 8] = [
 pub struct Target {
     /// Where events go. The scheme selects the protocol.
     pub url: String,
-    /// `bearer:TOKEN` or `hmac:KEY` for a webhook, and `USER:PASSWORD` for a broker. NATS also takes a bare token.
+    /// `KIND:VALUE`, such as `bearer:TOKEN`, for a webhook, and `USER:PASSWORD` for a broker. NATS also takes a bare token.
     pub secret: Option<String>,
     /// PEM certificates to trust instead of the system's.
     pub ca: Option<String>,
@@ -79,7 +82,7 @@ impl Message {
 #[async_trait::async_trait]
 pub trait Sink: Send + Sync {
     /// Connects if necessary, sends the message and waits for its confirmation, for at most 10 seconds in all. Calls may run
-    /// concurrently and may be cancelled. Those beyond a webhook's 64 requests first wait for their turn.
+    /// concurrently and may be cancelled. Those beyond a webhook's 64 or a broker's 1,024 first wait for their turn.
     ///
     /// # Errors
     /// There was no confirmation. The message may have arrived anyway.

@@ -4,6 +4,7 @@
 
 use crate::{DEADLINE, Message, Sink, SinkError};
 use async_trait::async_trait;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use esker_client::{Body, Endpoint, Network, Proxies, Transport as _};
 use esker_env::Clock;
 use esker_tls::ClientTls;
@@ -24,18 +25,26 @@ const REPLY_DEADLINE: Duration = Duration::from_millis(250);
 /// How the receiver can tell that a request is ours.
 enum Proof {
     None,
-    Bearer(HeaderValue),
+    Authorization(HeaderValue),
     Signature(Box<Hmac<Sha256>>),
 }
 
 impl Proof {
+    fn authorization(value: &str) -> Option<Proof> {
+        let mut header = HeaderValue::try_from(value).ok()?;
+        header.set_sensitive(true);
+        Some(Proof::Authorization(header))
+    }
+
     fn parse(secret: &str) -> Option<Proof> {
         match secret.split_once(':').filter(|(_, value)| !value.is_empty())? {
             ("bearer", token) if token.bytes().all(|byte| byte.is_ascii_graphic()) => {
-                let mut header = HeaderValue::try_from(format!("Bearer {token}")).ok()?;
-                header.set_sensitive(true);
-                Some(Proof::Bearer(header))
+                Proof::authorization(&format!("Bearer {token}"))
             }
+            ("basic", login) if login.contains(':') => {
+                Proof::authorization(&format!("Basic {}", BASE64_STANDARD.encode(login)))
+            }
+            ("authorization", value) if value.is_ascii() => Proof::authorization(value),
             ("hmac", key) => Some(Proof::Signature(Box::new(Hmac::new_from_slice(key.as_bytes()).ok()?))),
             _ => None,
         }
@@ -61,7 +70,8 @@ impl Webhook {
         let uri = uri.ok_or_else(|| SinkError::new("the URL is invalid; use https://HOST[:PORT]/PATH"))?;
         let proof = secret.map_or(Some(Proof::None), Proof::parse).ok_or_else(|| {
             SinkError::new(
-                "a webhook's secret must be hmac:KEY, or bearer:TOKEN with an ASCII token without spaces; \
+                "a webhook's secret must be hmac:KEY, basic:USER:PASSWORD, authorization:SCHEME VALUE, or \
+                 bearer:TOKEN with an ASCII token without spaces; \
                  for a store, begin the URL with s3+https:// or s3+http://",
             )
         })?;
@@ -76,7 +86,7 @@ impl Webhook {
             .header("x-esker-event-id", message.header_id());
         let request = match &self.proof {
             Proof::None => request,
-            Proof::Bearer(header) => request.header(AUTHORIZATION, header),
+            Proof::Authorization(header) => request.header(AUTHORIZATION, header),
             Proof::Signature(key) => {
                 let time = self.clock.now().seconds();
                 let signed = Hmac::clone(key).chain_update(format!("{time}.")).chain_update(&message.body);

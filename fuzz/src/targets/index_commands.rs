@@ -118,7 +118,11 @@ fn delivery() -> Vec<u8> {
         script.run(body);
     }
     let attributes = QueueAttributes { visibility_seconds: 30, retention_seconds: 60, wait_seconds: 0 };
-    script.run(ChangeTarget { target: TARGET.into(), change: TargetChange::CreateQueue(attributes) });
+    script.run(ChangeTarget {
+        target: TARGET.into(),
+        change: TargetChange::CreateQueue(attributes),
+        options: Default::default(),
+    });
     let of_queue = |change| ChangeQueue { target: TARGET.into(), change };
     script.run(of_queue(QueueChange::Send(vec!["event".into()])));
     let received = script.run(of_queue(QueueChange::Receive { max: 1, visibility_seconds: None }));

@@ -10,7 +10,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let checksum = hex::encode(esker_s3::md5::Md5::of(b"111111111111:events/1-2a-3"));
     let handle = format!(r#""ReceiptHandle":"1-2a-3-{checksum}""#);
     let attributes = r#""Attributes":{"VisibilityTimeout":"30","MessageRetentionPeriod":"60",
-        "ReceiveMessageWaitTimeSeconds":"20","FifoQueue":"false"}"#;
+        "ReceiveMessageWaitTimeSeconds":"20","FifoQueue":"false","MaximumMessageSize":"262144",
+        "Policy":"{\"Statement\":{\"Effect\":\"Allow\",\"Principal\":\"*\",\"Action\":\"sqs:SendMessage\"}}"}"#;
     let calls = [
         ("CreateQueue", format!(r#""QueueName":"events",{attributes},"tags":{{}}"#)),
         ("SetQueueAttributes", format!("{url},{attributes}")),

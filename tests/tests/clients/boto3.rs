@@ -180,3 +180,9 @@ fn botocore_can_send_no_parameter_that_iam_and_sts_do_not_know() {
 fn pyarrow_writes_and_reads_a_partitioned_data_set(server: &Server) {
     passes_on(server, "data_set.py");
 }
+
+// changes 9
+#[test]
+fn events_show_metadata_only_if_their_rules_author_may_read_it() {
+    script_passes(&Server::start(), "minio_events.py", &["metadata"]);
+}

@@ -88,6 +88,12 @@ pub enum Problem {
         /// A pattern for the subjects of one customer.
         example: &'static str,
     },
+    /// A queue's policy is about something else than buckets' events: what that is.
+    #[error(
+        "{0}, but a queue's policy decides only which buckets may send to it. Name `sqs:SendMessage` and the service \
+         `s3.amazonaws.com` here, and control consumers with IAM policies"
+    )]
+    BeyondSending(String),
     /// Nobody has this name, or nobody could: the name, and what is wrong with it.
     #[error("{0}")]
     Principal(String),

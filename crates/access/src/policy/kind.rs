@@ -21,6 +21,8 @@ pub enum PolicyKind<'a> {
     Trust,
     /// The policy of the bucket with this name.
     Bucket(&'a str),
+    /// Which buckets may send to a queue.
+    Queue,
 }
 
 /// Longest bucket policy, in bytes.
@@ -34,6 +36,7 @@ impl PolicyKind<'_> {
             PolicyKind::OfUser | PolicyKind::Session | PolicyKind::Trust => 2_048,
             PolicyKind::OfGroup => 5_120,
             PolicyKind::OfRole => 10_240,
+            PolicyKind::Queue => 8_192,
             PolicyKind::Bucket(_) => BUCKET_BYTES_MAX,
         }
     }
@@ -41,7 +44,7 @@ impl PolicyKind<'_> {
     /// Whether the length of a document is within its limit.
     pub(super) fn check_length(self, text: &str) -> Result<(), Problem> {
         let length = match self {
-            PolicyKind::Bucket(_) => text.len(),
+            PolicyKind::Bucket(_) | PolicyKind::Queue => text.len(),
             _ => length_without_white_space(text),
         };
         if length <= self.length_max() { Ok(()) } else { Err(Problem::TooLong(self.length_max())) }
@@ -49,7 +52,7 @@ impl PolicyKind<'_> {
 
     /// Whether statements say whom they are about. Others are about whoever has the policy.
     pub(super) fn has_principals(self) -> bool {
-        matches!(self, PolicyKind::Trust | PolicyKind::Bucket(_))
+        matches!(self, PolicyKind::Trust | PolicyKind::Bucket(_) | PolicyKind::Queue)
     }
 }
 

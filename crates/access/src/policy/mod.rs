@@ -8,12 +8,14 @@ mod parse;
 mod places;
 mod principals;
 mod print;
+mod queue;
 
 pub use error::{MalformedPolicy, Problem};
 pub(crate) use json::Json;
 pub use kind::{PolicyKind, length_without_white_space};
 pub(crate) use principals::Relation;
 pub use principals::{EntityName, PrincipalName};
+pub use queue::QueuePolicy;
 
 use crate::action::{Action, ActionSet, Scope};
 use crate::arn::ArnParts;
@@ -49,7 +51,7 @@ pub struct Statement {
     effect: Effect,
     principals: Option<Principals>,
     actions: Actions,
-    /// `None` in trust policies, which are about their role.
+    /// `None` in trust policies, which are about their role. A queue's policy may omit it too.
     resources: Option<Resources>,
     conditions: Vec<Condition>,
     /// Collected from resources and conditions once, since every request asks for them.

@@ -111,7 +111,7 @@ fn statement(json: Json, version: Version, kind: PolicyKind<'_>) -> Result<State
         PolicyKind::Trust => Err(Problem::WrongKind.into()),
         _ => resources(json, listing, version, kind),
     })?;
-    if kind != PolicyKind::Trust && resources.is_none() {
+    if !matches!(kind, PolicyKind::Trust | PolicyKind::Queue) && resources.is_none() {
         return Err(missing("Resource"));
     }
     let conditions = members.read("Condition", |json| conditions(json, version))?.unwrap_or_default();

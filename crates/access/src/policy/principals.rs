@@ -37,7 +37,7 @@ pub enum PrincipalName {
     },
     /// All who came by an identity provider.
     Federated(String),
-    /// A service of AWS, which never asks here.
+    /// A service of AWS. Only S3 ever asks here, and only a queue's policy.
     Service(String),
 }
 
@@ -192,7 +192,7 @@ impl PrincipalName {
     }
 
     /// The member that it stands in, and its text there.
-    fn text(&self) -> (&'static str, String) {
+    pub(super) fn text(&self) -> (&'static str, String) {
         match self {
             PrincipalName::Everybody => (AWS, "*".to_owned()),
             PrincipalName::Account(id) => (AWS, id.to_string()),

@@ -33,6 +33,9 @@ pub struct Target {
     pub url: Option<String>,
     /// Whether it has a secret.
     pub has_secret: bool,
+    /// The format of its events, unless that is S3's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub format: Option<EventFormat>,
     /// How many messages a queue holds.
     pub messages: Option<u64>,
     /// One for each bucket that sends to it.
@@ -40,6 +43,16 @@ pub struct Target {
     /// In the reply to `skip`, the one change that it dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped: Option<Skipped>,
+}
+
+/// Whose messages a webhook or a broker gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum EventFormat {
+    /// Those of Amazon S3.
+    S3,
+    /// Those of MinIO.
+    Minio,
 }
 
 /// A change that a target will never hear of.
@@ -115,13 +128,16 @@ pub struct TargetList {
 pub struct NewTarget {
     /// Where events go.
     pub url: String,
-    /// `bearer:TOKEN` or `hmac:KEY` for a webhook, and `USER:PASSWORD` for a broker or a store.
+    /// `KIND:VALUE`, such as `bearer:TOKEN`, for a webhook, and `USER:PASSWORD` for a broker or a store.
     pub secret: Option<String>,
     /// CA certificates to trust for it, in PEM.
     pub ca: Option<String>,
     /// Whether it may replace an external target of the same name.
     #[serde(default)]
     pub replace: bool,
+    /// The format of its events; by default that of the target which it replaces, or S3's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub format: Option<EventFormat>,
 }
 
 /// Which target is meant.

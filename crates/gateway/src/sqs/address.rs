@@ -6,7 +6,7 @@ use esker_access::AccountId;
 use esker_index::records::{MessageRecord, Receipt};
 use esker_objects::targets::target_id;
 use esker_s3::md5::Md5;
-use esker_s3::notification::is_target_name;
+use esker_s3::notification::{TargetArn, is_target_name};
 
 /// The queue that a call is about. It need not exist.
 pub(super) struct Queue {
@@ -35,6 +35,12 @@ impl Queue {
         let message = "QueueUrl must end with /ACCOUNT/NAME. Pass the URL that GetQueueUrl returns.";
         let account = rest.rsplit('/').next().and_then(AccountId::parse);
         Queue::named(account.ok_or_else(|| Code::InvalidAddress.with(message))?, name)
+    }
+
+    pub(super) fn with_arn(arn: &str) -> Result<Queue, SqsError> {
+        let invalid = || Code::InvalidAddress.with("A queue's ARN is arn:aws:sqs:REGION:ACCOUNT:NAME.");
+        let TargetArn { account, name, .. } = TargetArn::parse(arn).map_err(|_| invalid())?;
+        Ok(Queue { account: account.as_deref().and_then(AccountId::parse).ok_or_else(invalid)?, name })
     }
 
     pub(super) fn id(&self) -> String {

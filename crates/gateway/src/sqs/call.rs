@@ -46,6 +46,25 @@ inputs! {
         #[serde(rename = "ReceiveRequestAttemptId")]
         _attempt: Option<String>
     }
+    TagQueue { queue_url: String, tags: Option<BTreeMap<String, String>> }
+    // Queues have no tags and no dead letters, so there is nothing to remove or to page through.
+    UntagQueue {
+        queue_url: String,
+        #[serde(rename = "TagKeys")]
+        _tag_keys: Option<Vec<String>>
+    }
+    ListSourceQueues {
+        queue_url: String,
+        #[serde(rename = "NextToken")]
+        _next_token: Option<String>,
+        #[serde(rename = "MaxResults")]
+        _max_results: Option<u32>
+    }
+    ListMoveTasks {
+        source_arn: String,
+        #[serde(rename = "MaxResults")]
+        _max_results: Option<u32>
+    }
     DeleteMessage { queue_url: String, receipt_handle: String }
     ChangeVisibility { queue_url: String, receipt_handle: String, visibility_timeout: u32 }
     Batch<Entry> { queue_url: String, entries: Option<Vec<Entry>> }
@@ -53,19 +72,27 @@ inputs! {
     VisibilityEntry { id: String, receipt_handle: String, visibility_timeout: Option<u32> }
 }
 
-/// Defines the calls: name, input and permission.
+/// Defines the calls with their inputs and permissions, and then those that are refused, with what to do instead.
 macro_rules! calls {
-    ($($name:ident($input:ty) needs $action:ident,)*) => {
+    ($($name:ident($input:ty) needs $action:ident,)* ; $($($refused:ident)|+ => $remedy:literal,)*) => {
         pub(super) enum Call { $($name($input),)* }
 
         impl Call {
-            /// Returns the call, its name in logs and metrics, and the permission that it needs.
-            pub(super) fn parse(operation: &str, body: &[u8]) -> Result<(Call, &'static str, Action), SqsError> {
+            /// The name in logs and metrics of an operation that SQS has.
+            pub(super) fn name(operation: &str) -> Option<&'static str> {
                 match operation {
-                    $(stringify!($name) => {
-                        Ok((Call::$name(input(body)?), concat!("sqs:", stringify!($name)), Action::$action))
-                    })*
-                    _ => Err(unknown(operation)),
+                    $(stringify!($name) => Some(concat!("sqs:", stringify!($name))),)*
+                    $($(stringify!($refused) => Some(concat!("sqs:", stringify!($refused))),)+)*
+                    _ => None,
+                }
+            }
+
+            /// Returns the call, and the permission that it needs.
+            pub(super) fn parse(operation: &str, body: &[u8]) -> Result<(Call, Action), SqsError> {
+                match operation {
+                    $(stringify!($name) => Ok((Call::$name(input(body)?), Action::$action)),)*
+                    $($(stringify!($refused))|+ => Err(SqsError::unsupported(operation, $remedy)),)*
+                    _ => Err(Code::InvalidAction.with(format!("SQS has no action {operation}."))),
                 }
             }
         }
@@ -85,6 +112,15 @@ calls! {
     DeleteMessageBatch(Batch<DeleteEntry>) needs DeleteMessage,
     ChangeMessageVisibility(ChangeVisibility) needs ChangeMessageVisibility,
     ChangeMessageVisibilityBatch(Batch<VisibilityEntry>) needs ChangeMessageVisibility,
+    ListQueueTags(OfQueue) needs ListQueueTags,
+    TagQueue(TagQueue) needs TagQueue,
+    UntagQueue(UntagQueue) needs UntagQueue,
+    ListDeadLetterSourceQueues(ListSourceQueues) needs ListDeadLetterSourceQueues,
+    ListMessageMoveTasks(ListMoveTasks) needs ListMessageMoveTasks,
+    ;
+    SendMessage | SendMessageBatch => "Its queues receive only bucket notifications.",
+    AddPermission | RemovePermission => "Grant sqs: actions in IAM policies instead.",
+    StartMessageMoveTask | CancelMessageMoveTask => "It has no dead-letter queues.",
 }
 
 impl Call {
@@ -101,7 +137,12 @@ impl Call {
                     queue_name,
                 )
             }
+            Call::ListMessageMoveTasks(input) => Queue::with_arn(&input.source_arn),
             Call::DeleteQueue(OfQueue { queue_url })
+            | Call::ListQueueTags(OfQueue { queue_url })
+            | Call::TagQueue(TagQueue { queue_url, .. })
+            | Call::UntagQueue(UntagQueue { queue_url, .. })
+            | Call::ListDeadLetterSourceQueues(ListSourceQueues { queue_url, .. })
             | Call::PurgeQueue(OfQueue { queue_url })
             | Call::GetQueueAttributes(GetQueueAttributes { queue_url, .. })
             | Call::SetQueueAttributes(SetQueueAttributes { queue_url, .. })
@@ -118,20 +159,6 @@ fn input<T: DeserializeOwned>(body: &[u8]) -> Result<T, SqsError> {
     // Some SDKs send no body for a call without parameters.
     serde_json::from_slice(if body.is_empty() { b"{}" } else { body })
         .map_err(|error| Code::InvalidParameterValue.with(format!("The call's JSON is invalid: {error}.")))
-}
-
-fn unknown(operation: &str) -> SqsError {
-    let remedy = match operation {
-        "SendMessage" | "SendMessageBatch" => "Its queues receive only bucket notifications.",
-        "AddPermission" | "RemovePermission" => "Grant sqs: actions in IAM policies instead.",
-        "TagQueue" | "UntagQueue" | "ListQueueTags" => "Its queues have no tags.",
-        "ListDeadLetterSourceQueues"
-        | "StartMessageMoveTask"
-        | "CancelMessageMoveTask"
-        | "ListMessageMoveTasks" => "It has no dead-letter queues.",
-        _ => return Code::InvalidAction.with(format!("SQS has no action {operation}.")),
-    };
-    SqsError::unsupported(operation, remedy)
 }
 
 /// Checks that a parameter is within its bounds.

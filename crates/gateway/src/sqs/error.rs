@@ -20,7 +20,6 @@ pub(super) enum Code {
     InvalidAttributeValue,
     InvalidBatchEntryId,
     InvalidParameterValue,
-    MessageNotInflight,
     OverLimit,
     QueueDoesNotExist,
     QueueNameExists,
@@ -45,7 +44,6 @@ impl Code {
             Code::InvalidAttributeValue => same("InvalidAttributeValue"),
             Code::InvalidBatchEntryId => prefixed!("InvalidBatchEntryId"),
             Code::InvalidParameterValue => same("InvalidParameterValue"),
-            Code::MessageNotInflight => prefixed!("MessageNotInflight"),
             Code::OverLimit => same("OverLimit"),
             Code::QueueDoesNotExist => ("QueueDoesNotExist", "AWS.SimpleQueueService.NonExistentQueue"),
             Code::QueueNameExists => ("QueueNameExists", "QueueAlreadyExists"),
@@ -100,6 +98,7 @@ impl SqsError {
     fn note(&self) {
         count_error(self.kind);
         request_trace::refused(self.kind);
+        request_trace::explained(&self.message);
         tracing::debug!(code = self.kind, message = %self.message, "a call was refused");
     }
 }

@@ -29,7 +29,7 @@ impl SqsInput {
             _ => (None, None),
         };
         let lowest = QueueAttributes { visibility_seconds: 0, retention_seconds: 60, wait_seconds: 0 };
-        let attributes = Given::parse(&attributes.unwrap_or_default()).ok()?.over(&lowest);
+        let attributes = Given::parse(&attributes.unwrap_or_default(), queue.account).ok()?.over(&lowest);
         let receipt = handle.map(|handle| queue.receipt(&handle)).transpose().ok()?;
         Some(SqsInput { queue: queue.id(), attributes, receipt })
     }

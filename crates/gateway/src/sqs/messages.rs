@@ -106,7 +106,7 @@ pub(super) async fn change_visibility(
     let change = (cx.queue.receipt(&input.receipt_handle)?, visibility(input.visibility_timeout)?);
     match cx.arrival.core.set_visibility(&cx.queue.id(), vec![change]).await?[..] {
         [true] => Ok(json!({})),
-        _ => Err(not_in_flight()),
+        _ => Err(unavailable()),
     }
 }
 
@@ -124,10 +124,10 @@ pub(super) async fn change_visibility_batch(
     let mut successful = Vec::new();
     if !changes.is_empty() {
         let outcomes = cx.arrival.core.set_visibility(&cx.queue.id(), changes).await?;
-        for (id, was_in_flight) in ids.into_iter().zip(outcomes) {
-            match was_in_flight {
+        for (id, is_changed) in ids.into_iter().zip(outcomes) {
+            match is_changed {
                 true => successful.push(json!({"Id": id})),
-                false => failed.push(not_in_flight().entry(id)),
+                false => failed.push(unavailable().entry(id)),
             }
         }
     }
@@ -170,6 +170,10 @@ fn visibility(seconds: u32) -> Result<u32, SqsError> {
     within("VisibilityTimeout", seconds, 0, VISIBILITY_SECONDS_MAX)
 }
 
-fn not_in_flight() -> SqsError {
-    Code::MessageNotInflight.with("The message is not in flight under this receipt handle. Receive it again.")
+/// Consumers that extend a timeout in the background know this error of SQS by its code or its reason.
+fn unavailable() -> SqsError {
+    Code::InvalidParameterValue.with(
+        "The value for parameter ReceiptHandle is invalid. Reason: Message does not exist or is not available for \
+         visibility timeout change.",
+    )
 }

@@ -26,7 +26,7 @@ use esker_s3::request::RequestHead;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 use hyper::http::{Method, StatusCode, header};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Whether a request is meant for SQS. The path does not matter, since some SDKs post to the queue's URL. A call in the query
 /// protocol is known by its signature.
@@ -66,13 +66,15 @@ async fn document(
     body: &mut RequestBody,
     name: &mut &'static str,
 ) -> Result<Value, SqsError> {
+    if let Some(known) = Call::name(operation) {
+        *name = known;
+        request_trace::understood(name, None);
+    }
     let (body, signed) = doors.receive_small(arrival, body, "sqs").await?;
     if !arrival.request_head().query.is_empty() {
         return Err(Code::InvalidParameterValue.with("Send the parameters in the JSON body, not in the URL."));
     }
-    let (call, action);
-    (call, *name, action) = Call::parse(operation, &body)?;
-    request_trace::understood(name, None);
+    let (call, action) = Call::parse(operation, &body)?;
     let core = arrival.core;
     let own = signed.caller.principal.account().map_or(core.first_account().id, |own| own.id);
     let queue = call.queue(own)?;
@@ -91,7 +93,14 @@ async fn document(
         Call::DeleteQueue(_) => queues::delete(&cx).await,
         Call::PurgeQueue(_) => queues::purge(&cx).await,
         Call::ListQueues(input) => queues::list(&cx, &input).await,
-        Call::GetQueueUrl(_) => queues::url(&cx).await,
+        Call::GetQueueUrl(_) => queues::if_exists(&cx, json!({"QueueUrl": cx.queue.url(cx.arrival)})).await,
+        Call::TagQueue(input) => {
+            queues::refuse_tags(input.tags.as_ref())?;
+            queues::if_exists(&cx, json!({})).await
+        }
+        Call::ListQueueTags(_) | Call::UntagQueue(_) => queues::if_exists(&cx, json!({})).await,
+        Call::ListDeadLetterSourceQueues(_) => queues::if_exists(&cx, json!({"queueUrls": []})).await,
+        Call::ListMessageMoveTasks(_) => queues::if_exists(&cx, json!({"Results": []})).await,
         Call::GetQueueAttributes(input) => queues::attributes(&cx, &input).await,
         Call::SetQueueAttributes(input) => queues::configure(&cx, &input).await,
         Call::ReceiveMessage(input) => messages::receive(&cx, &input).await,

@@ -12,32 +12,34 @@ use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_objects::targets::target_id;
 use esker_s3::notification::is_target_name;
-use esker_types::GroupId;
+use esker_types::{FormatLevel, GroupId};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// Most queues in a page. An account has no more, so a list without `MaxResults` is complete.
 const PAGE_MAX: u32 = 1000;
 
 /// Succeeds also if the queue exists and has the attributes that the call names.
 pub(super) async fn create(cx: &CallContext<'_>, input: &CreateQueue) -> Result<Value, SqsError> {
-    if input.tags.as_ref().is_some_and(|tags| !tags.is_empty()) {
-        return Err(SqsError::unsupported("tags on queues", "Leave them out."));
-    }
-    let given = input.attributes.as_ref().map(Given::parse).transpose()?.unwrap_or_default();
+    refuse_tags(input.tags.as_ref())?;
+    let given = input.attributes.as_ref().map(|all| storable(cx, all)).transpose()?.unwrap_or_default();
     let (core, id) = (cx.arrival.core, cx.queue.id());
     let change = TargetChange::CreateQueue(given.over(&QueueAttributes::default()));
-    let command = ChangeTarget { target: id.clone(), change };
+    let command = ChangeTarget { target: id.clone(), change, options: given.options.clone() };
     match core.metadata.propose(GroupId::DIRECTORY, command.into(), None).await {
         Err(ProposeError::Refused(Refusal::TooManyTargets)) => {
             return Err(Code::OverLimit.with("There are too many queues and targets. Delete unused ones."));
         }
         Err(ProposeError::Refused(Refusal::TargetExists)) => {
-            let conflict = match core.target(&id).await?.map(|target| target.kind) {
-                Some(TargetKind::Queue(queue)) if given.over(&queue.attributes) == queue.attributes => None,
-                Some(TargetKind::Queue(_)) => Some(
+            let existing = core.target(&id).await?;
+            let conflict = match existing.as_ref().map(|target| (target, &target.kind)) {
+                Some((target, TargetKind::Queue(queue))) if given.are_set(target, queue) => None,
+                Some((_, TargetKind::Queue(_))) => Some(
                     "A queue of this name exists with other attributes. Change them with SetQueueAttributes.",
                 ),
-                Some(TargetKind::External(_)) => Some("An external target has this name. Choose another."),
+                Some((_, TargetKind::External(_))) => {
+                    Some("An external target has this name. Choose another.")
+                }
                 None => Some("A queue of this name was being deleted. Try again."),
             };
             conflict.map_or(Ok(()), |message| Err(Code::QueueNameExists.with(message)))?;
@@ -45,6 +47,26 @@ pub(super) async fn create(cx: &CallContext<'_>, input: &CreateQueue) -> Result<
         result => result.map(drop).map_err(s3_error)?,
     }
     Ok(json!({"QueueUrl": cx.queue.url(cx.arrival)}))
+}
+
+pub(super) fn refuse_tags(tags: Option<&BTreeMap<String, String>>) -> Result<(), SqsError> {
+    match tags.is_none_or(BTreeMap::is_empty) {
+        true => Ok(()),
+        false => Err(SqsError::unsupported("tags on queues", "Leave them out.")),
+    }
+}
+
+/// Parses a call's attributes, and refuses those that the cluster can't store yet.
+fn storable(cx: &CallContext<'_>, attributes: &BTreeMap<String, String>) -> Result<Given, SqsError> {
+    let mut given = Given::parse(attributes, cx.queue.account)?;
+    if cx.arrival.core.metadata.level(GroupId::DIRECTORY) < FormatLevel::Six {
+        given.drop_default_options();
+        if !given.options.is_empty() {
+            let what = "the attributes Policy and MaximumMessageSize below format level 6";
+            return Err(SqsError::unsupported(what, "Finish the upgrade first."));
+        }
+    }
+    Ok(given)
 }
 
 pub(super) async fn delete(cx: &CallContext<'_>) -> Result<Value, SqsError> {
@@ -56,7 +78,9 @@ pub(super) async fn purge(cx: &CallContext<'_>) -> Result<Value, SqsError> {
 }
 
 pub(super) async fn configure(cx: &CallContext<'_>, input: &SetQueueAttributes) -> Result<Value, SqsError> {
-    change(cx, Given::parse(&input.attributes)?.change()).await
+    let given = storable(cx, &input.attributes)?;
+    cx.arrival.core.change_target_with(&cx.queue.id(), given.change(), given.options).await?;
+    Ok(json!({}))
 }
 
 async fn change(cx: &CallContext<'_>, change: TargetChange) -> Result<Value, SqsError> {
@@ -90,9 +114,10 @@ pub(super) async fn list(cx: &CallContext<'_>, input: &ListQueues) -> Result<Val
     Ok(page)
 }
 
-pub(super) async fn url(cx: &CallContext<'_>) -> Result<Value, SqsError> {
+/// For calls whose output depends only on the queue being there.
+pub(super) async fn if_exists(cx: &CallContext<'_>, output: Value) -> Result<Value, SqsError> {
     match cx.arrival.core.target(&cx.queue.id()).await?.map(|target| target.kind) {
-        Some(TargetKind::Queue(_)) => Ok(json!({"QueueUrl": cx.queue.url(cx.arrival)})),
+        Some(TargetKind::Queue(_)) => Ok(output),
         _ => Err(SqsError::no_queue()),
     }
 }

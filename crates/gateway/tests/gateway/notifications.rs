@@ -1,6 +1,7 @@
 //! A bucket's notification rules: how they are put and read, who may put them, and what a queue then gets (changes 7–9, 11).
 
 use crate::feed::{bucket_policy, put, world};
+use crate::sqs;
 use crate::support::people::{account, call, put_document, user};
 use crate::support::{Keys, Reply, World};
 use esker_gateway::Settings;
@@ -28,9 +29,10 @@ fn arn(name: &str) -> String {
 }
 
 fn rule(id: &str, arn: &str, prefix: &str) -> String {
+    let name = if arn.starts_with("arn:minio:") { "prefix" } else { "Prefix" };
     format!(
         "<QueueConfiguration><Id>{id}</Id><Queue>{arn}</Queue><Event>s3:ObjectCreated:*</Event><Filter><S3Key>\
-         <FilterRule><Name>prefix</Name><Value>{prefix}</Value></FilterRule></S3Key></Filter></QueueConfiguration>"
+         <FilterRule><Name>{name}</Name><Value>{prefix}</Value></FilterRule></S3Key></Filter></QueueConfiguration>"
     )
 }
 
@@ -196,4 +198,98 @@ async fn without_validation_no_test_event_is_sent() {
     set(&world, &Keys::root(), &rule("a", &arn("jobs"), ""), true).await.expect(200);
     put(&world, "key").await;
     assert_eq!(receive(&world, "jobs").await["Records"][0]["s3"]["object"]["key"], "key");
+}
+
+/// Writes these keys, and returns those of the events up to the last one's.
+async fn selected(world: &World, keys: &[&str]) -> Vec<String> {
+    for key in keys {
+        put(world, key).await;
+    }
+    let mut found: Vec<String> = Vec::new();
+    while found.last().map(String::as_str) != keys.last().copied() {
+        let message = receive(world, "jobs").await;
+        found.push(message["Records"][0]["s3"]["object"]["key"].as_str().unwrap().replace('+', "%20"));
+    }
+    found
+}
+
+// changes 7
+#[tokio::test]
+async fn a_filters_name_reads_back_as_its_client_expects() {
+    let (world, rules) = (with_queues().await, rule("a", &arn("jobs"), "a/"));
+    set(&world, &Keys::root(), &rules.replace("Prefix", "PREFIX"), true).await.expect(200);
+    assert_eq!(stored(&world).await, rules);
+    let reply = world.get(TARGET).header("user-agent", "MinIO (linux; amd64) minio-go/v7").send().await;
+    assert_eq!(reply.element("Name"), Some("prefix"));
+}
+
+// changes 7
+#[tokio::test]
+async fn a_filter_from_level_five_stays_literal_until_its_rule_changes() {
+    let (world, root) = (World::start().await, Keys::root());
+    world.metadata.raise_level_to(FormatLevel::Five);
+    world.bucket("bucket", None).await;
+    sqs::ok(&world, "CreateQueue", json!({"QueueName": "jobs"})).await;
+    let (rules, keys) = (rule("a", &arn("jobs"), "a+?"), ["b", "a%20%3F", "a%2Bb", "a%2B%3F"]);
+    set(&world, &root, &rules.replace(":*", ":PutTagging"), true).await.expect(501);
+    set(&world, &root, &rules, true).await.expect(200);
+    world.metadata.raise_level();
+    assert_eq!(selected(&world, &keys).await, keys[3..]);
+    set(&world, &root, &rules, true).await.expect(200);
+    assert_eq!(selected(&world, &keys).await, keys[3..]);
+    set(&world, &root, &rule("new", &arn("jobs"), "a+?"), true).await.expect(200);
+    assert_eq!(selected(&world, &keys).await, keys[1..]);
+}
+
+// changes 7; access 69
+#[tokio::test]
+async fn no_reading_of_a_filter_leaves_its_authors_folder() {
+    let world = with_queues().await;
+    let anna = user(&world, "anna").await;
+    for (folder, prefix, foreign, own) in [
+        ("a+b/*", "a+b/", "a%20b/1", "a%2Bb/1"),
+        ("a b/*", "a+b/", "a%2Bb/2", "a%20b/2"),
+        ("a${?}/*", "a%3F/", "ab/3", "a%3F/3"),
+        ("anna/*", "anna/*/in", "ben/x/in", "anna/x/in"),
+    ] {
+        let policy = json!({ "Version": "2012-10-17", "Statement": [
+            { "Effect": "Allow", "Action": ["s3:PutBucketNotification", "sqs:SendMessage"], "Resource": "*" },
+            { "Effect": "Allow", "Action": "s3:ListBucketVersions", "Resource": "*",
+              "Condition": { "StringLike": { "s3:prefix": folder } } },
+        ] });
+        put_document(&world, "anna", esker_s3::encoding::encode(&policy.to_string())).await;
+        set(&world, &anna, &rule("a", &arn("jobs"), "a?/"), true).await.expect(403);
+        let hers = rule(own, &arn("jobs"), prefix);
+        set(&world, &anna, &hers, true).await.expect(200);
+        set(&world, &Keys::root(), &(hers + &rule("root", &arn("other"), "")), true).await.expect(200);
+        assert_eq!(selected(&world, &[foreign, own]).await, [own]);
+    }
+}
+
+// changes 12
+#[tokio::test]
+async fn a_queues_policy_decides_which_buckets_may_name_it() {
+    let world = with_queues().await;
+    let from = |bucket: &str| json!({"Condition": {"ArnLike": {"aws:SourceArn": format!("arn:aws:s3:*:*:{bucket}")}}});
+    let of = |account: &str| json!({"Condition": {"StringEquals": {"aws:SourceAccount": account}}});
+    for (statements, status) in [
+        (vec![from("other"), from("bucket")], 200),
+        (vec![of(&account())], 200),
+        (vec![json!({"Principal": "*", "Resource": arn("jobs")})], 200),
+        (vec![from("other"), of("000000000001"), json!({"Resource": arn("other")})], 400),
+        (vec![json!({"Principal": {"Service": "sns.amazonaws.com"}})], 400),
+        (vec![json!({"Principal": {"AWS": account()}}), json!({"Action": "sqs:GetQueueUrl"})], 400),
+        (vec![from("bucket"), json!({"Effect": "Deny"})], 400),
+    ] {
+        let policy =
+            json!({"Statement": statements.iter().map(sqs::statement).collect::<Value>()}).to_string();
+        sqs::ok(&world, "SetQueueAttributes", json!({"QueueUrl": "jobs", "Attributes": {"Policy": policy}}))
+            .await;
+        let reply = set(&world, &Keys::root(), &rule("a", &arn("jobs"), ""), false).await;
+        assert_eq!(
+            (reply.status, reply.text().contains("policy must allow")),
+            (status, status == 400),
+            "{policy}"
+        );
+    }
 }

@@ -1,12 +1,12 @@
 //! Built-in queues through the SQS API (changes 12, 13).
 
-use super::support::people::{account, put_document, put_policy, user, user_with};
+use super::support::people::{account, call, put_document, put_policy, user, user_with};
 use super::support::{FakeStorage, Keys, Reply, World};
 use bytes::Bytes;
 use esker_index::command::{ChangeQueue, QueueChange, TargetChange};
 use esker_index::records::ExternalTarget;
 use esker_s3::auth::Service;
-use esker_types::GroupId;
+use esker_types::{FormatLevel, GroupId};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -36,7 +36,7 @@ async fn failure(call: JoinHandle<Reply>) -> String {
     format!("{} {}", reply.status, kind.trim_start_matches("com.amazonaws.sqs#"))
 }
 
-async fn ok(world: &World, operation: &str, input: Value) -> Value {
+pub(crate) async fn ok(world: &World, operation: &str, input: Value) -> Value {
     output(sqs(world, &Keys::root(), operation, input)).await
 }
 
@@ -107,7 +107,7 @@ async fn lists_have_pages_and_external_targets_are_no_queues() {
     let next = json!({"QueueNamePrefix": "q", "MaxResults": 1, "NextToken": first["NextToken"]});
     assert_eq!(ok(&world, "ListQueues", next).await, json!({"QueueUrls": [url(&world, "q3")]}));
     assert_eq!(refused(&world, "CreateQueue", json!({"QueueName": "q2"})).await, "400 QueueNameExists");
-    for operation in ["DeleteQueue", "PurgeQueue", "ReceiveMessage", "GetQueueAttributes"] {
+    for operation in ["DeleteQueue", "PurgeQueue", "ReceiveMessage", "GetQueueAttributes", "ListQueueTags"] {
         let input = json!({"QueueUrl": url(&world, "q2")});
         assert_eq!(refused(&world, operation, input).await, "400 QueueDoesNotExist", "{operation}");
     }
@@ -130,8 +130,14 @@ async fn a_message_comes_back_after_its_visibility_timeout_until_it_is_deleted()
     assert_eq!(second["MessageId"], first["MessageId"]);
     assert_eq!(second["Attributes"]["ApproximateReceiveCount"], "2");
     let stale = json!({"ReceiptHandle": first["ReceiptHandle"], "VisibilityTimeout": 0});
-    assert_eq!(refused(&world, "ChangeMessageVisibility", stale).await, "400 MessageNotInflight");
+    assert_eq!(refused(&world, "ChangeMessageVisibility", stale).await, "400 InvalidParameterValue");
+
+    world.clock.advance(Duration::from_secs(31));
+    let late = json!({"ReceiptHandle": second["ReceiptHandle"], "VisibilityTimeout": 30});
+    ok(&world, "ChangeMessageVisibility", late.clone()).await;
+    assert!(receive(&world).await.is_empty());
     ok(&world, "DeleteMessage", json!({"ReceiptHandle": second["ReceiptHandle"]})).await;
+    assert_eq!(refused(&world, "ChangeMessageVisibility", late).await, "400 InvalidParameterValue");
     world.clock.advance(Duration::from_secs(31));
     assert!(receive(&world).await.is_empty());
 }
@@ -172,7 +178,9 @@ async fn what_is_invalid_or_not_built_is_refused() {
         ("SendMessage", json!({"MessageBody": "a"}), unsupported),
         ("CreateQueue", json!({"QueueName": "a.fifo"}), unsupported),
         ("CreateQueue", json!({"QueueName": "a", "tags": {"k": "v"}}), unsupported),
-        ("SetQueueAttributes", set("Policy", "{}"), unsupported),
+        ("SetQueueAttributes", set("Policy", "{}"), "400 InvalidAttributeValue"),
+        ("SetQueueAttributes", set("MaximumMessageSize", "1024"), "400 InvalidAttributeValue"),
+        ("TagQueue", json!({"Tags": {"k": "v"}}), unsupported),
         ("SetQueueAttributes", set("DelaySeconds", "1"), unsupported),
         ("SetQueueAttributes", set("QueueArn", "a"), "400 InvalidAttributeName"),
         ("SetQueueAttributes", set("MessageRetentionPeriod", "59"), "400 InvalidAttributeValue"),
@@ -269,4 +277,88 @@ async fn long_polls_are_limited_and_end_when_the_gateway_stops() {
     assert!(receive(&world).await.is_empty());
     world.shutdown.cancel();
     assert_eq!(output(waiting).await, json!({}));
+}
+
+/// A statement that lets S3 send, with these members replaced.
+pub(crate) fn statement(changes: &Value) -> Value {
+    let mut statement =
+        json!({"Effect": "Allow", "Principal": {"Service": "s3.amazonaws.com"}, "Action": "SQS:SendMessage"});
+    statement.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+    statement
+}
+
+fn with_policy(changes: &Value) -> Value {
+    json!({"Attributes": {"Policy": json!({"Statement": statement(changes)}).to_string()}})
+}
+
+// changes 12
+#[tokio::test]
+async fn from_level_six_on_policy_and_size_read_back_as_they_were_set() {
+    let world = World::start().await;
+    world.metadata.raise_level_to(FormatLevel::Five);
+    let create = |attributes: &Value| json!({"QueueName": "events", "Attributes": attributes});
+    let defaults = json!({"MaximumMessageSize": "262144", "Policy": ""});
+    let given = json!({"MaximumMessageSize": "65536", "Policy": format!("{:#}", json!({"Statement": statement(&json!({}))}))});
+    assert_eq!(refused(&world, "CreateQueue", create(&given)).await, "501 UnsupportedOperation");
+    ok(&world, "CreateQueue", create(&defaults)).await;
+    world.metadata.raise_level();
+    ok(&world, "CreateQueue", create(&defaults)).await;
+    assert_eq!(refused(&world, "CreateQueue", create(&given)).await, "400 QueueNameExists");
+    ok(&world, "DeleteQueue", json!({})).await;
+    for _ in 0..2 {
+        ok(&world, "CreateQueue", create(&given)).await;
+    }
+    for (set, expected) in [
+        (json!({"VisibilityTimeout": "5"}), given),
+        (json!({"Policy": ""}), json!({"MaximumMessageSize": "65536"})),
+        (defaults, json!({"MaximumMessageSize": "262144"})),
+    ] {
+        ok(&world, "SetQueueAttributes", json!({"Attributes": set})).await;
+        let read =
+            ok(&world, "GetQueueAttributes", json!({"AttributeNames": ["Policy", "MaximumMessageSize"]}))
+                .await;
+        assert_eq!(read["Attributes"], expected);
+    }
+    assert_eq!(ok(&world, "ListQueueTags", json!({})).await, json!({}));
+}
+
+// changes 12; access 69
+#[tokio::test]
+async fn a_queues_policy_lets_no_caller_in_and_says_so() {
+    let world = with_queue(World::start().await).await;
+    let anna = user(&world, "anna").await;
+    let shop =
+        call(&world, "Action=CreateAccount&AccountName=shop", Some(&Keys::root())).await.expect(200).keys();
+    let from = |operator: &str| json!({operator: {"aws:SourceArn": "arn:aws:s3:::*"}});
+    for (changes, named) in [
+        (json!({"Principal": "*", "Action": "sqs:ReceiveMessage"}), "sqs:ReceiveMessage"),
+        (json!({"Principal": "*", "Action": "sqs:*", "Condition": from("ArnLikeIfExists")}), "any caller"),
+        (json!({"Principal": "*", "Action": "sqs:PurgeQueue", "Effect": "Deny"}), "sqs:PurgeQueue"),
+        (json!({"Principal": {"AWS": "000000000001"}}), "000000000001"),
+        (json!({"Principal": {"AWS": format!("arn:aws:iam::{}:user/anna", account())}}), "user/anna"),
+        (json!({"Action": "sqs:SendMesage"}), "Statement[0].Action"),
+        (json!({"Condition": {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}}), "aws:SourceIp"),
+    ] {
+        let reply = sqs(&world, &Keys::root(), "SetQueueAttributes", with_policy(&changes))
+            .await
+            .unwrap()
+            .expect(400);
+        assert!(reply.text().contains(named), "{}", reply.text());
+    }
+    for changes in [
+        json!({"Principal": "*"}),
+        json!({"Principal": "*", "Action": "sqs:*", "Condition": from("ArnLike")}),
+        json!({"Principal": {"AWS": account()}, "Action": "sqs:*"}),
+    ] {
+        ok(&world, "SetQueueAttributes", with_policy(&changes)).await;
+        for keys in [&anna, &shop] {
+            assert_eq!(failure(sqs(&world, keys, "ReceiveMessage", json!({}))).await, "403 AccessDenied");
+        }
+        let unsigned = world.request("POST", "/").header("x-amz-target", "AmazonSQS.ReceiveMessage");
+        unsigned
+            .body(json!({"QueueUrl": url(&world, "events")}).to_string())
+            .send_anonymously()
+            .await
+            .expect(403);
+    }
 }

@@ -4,6 +4,7 @@ use crate::support::people::{account, put_policy, user};
 use crate::support::{Keys, Reply, World, parsed};
 use esker_index::command::TargetChange;
 use esker_index::records::QueueAttributes;
+use esker_types::FormatLevel;
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 
@@ -142,4 +143,46 @@ async fn a_removed_target_is_listed_as_missing_while_rules_name_it() {
     assert!(missing["kind"] == "missing" && missing["deliveries"][0]["unread"] == 1, "{missing}");
     let skipped = parsed(post(&world, "skip&name=hook&bucket=photos&all=true").await);
     assert_eq!(skipped["deliveries"][0]["unread"], 0, "{skipped}");
+}
+
+// changes 11
+#[tokio::test]
+async fn slips_in_a_new_secret_are_named() {
+    let (world, (_port, address)) = (World::newest().await, closed_port());
+    for (scheme, secret, reason) in [
+        ("http", "hmac: HIDDEN", "beside the colon"),
+        ("http", "hmac:HIDDEN\u{a0}", "at an end"),
+        ("http", "basic:user: HIDDEN", "beside the colon"),
+        ("http", "bearer:\"HIDDEN\"", "quotation marks"),
+        ("http", "hmac:HIDDEN # ours", "comment"),
+        ("nats", "user :HIDDEN", "beside the colon"),
+        ("s3+http", "'user:HIDDEN'", "quotation marks"),
+    ] {
+        let reply = add(&world, "hook", json!({ "url": format!("{scheme}://{address}"), "secret": secret }))
+            .await
+            .expect(400);
+        assert!(reply.text().contains(reason) && !reply.text().contains("HIDDEN"), "{}", reply.text());
+    }
+    add(&world, "hook", json!({ "url": format!("http://{address}"), "secret": "hmac:#it's a#b" }))
+        .await
+        .expect(200);
+}
+
+// changes 11
+#[tokio::test]
+async fn minios_format_needs_level_six_and_outlasts_a_new_secret() {
+    let (world, (_port, address)) = (World::start().await, closed_port());
+    let with =
+        |name: &str, value: &str| json!({ "url": format!("http://{address}"), "replace": true, name: value });
+    world.metadata.raise_level_to(FormatLevel::Five);
+    add(&world, "hook", with("format", "s3")).await.expect(200);
+    let newer = [with("format", "minio"), with("secret", "basic:a:b")];
+    for body in newer.clone() {
+        add(&world, "hook", body).await.expect(501);
+    }
+    world.metadata.raise_level();
+    for body in newer {
+        assert_eq!(parsed(add(&world, "hook", body).await)["format"], "minio");
+    }
+    assert_eq!(parsed(add(&world, "hook", with("format", "s3")).await).get("format"), None);
 }

@@ -211,3 +211,14 @@ async fn watches_have_places_of_their_own() {
     // Its place is free once the gateway notices, without an event or a ping.
     while by(&ben).send().await.status != 200 {}
 }
+
+// changes 14
+#[tokio::test]
+async fn a_watch_expands_wildcards() {
+    let world = world(|_| {}).await;
+    let mut watch = Watch::open(&world, request(&world, "prefix=a%3F%2F&suffix=%2A.txt")).await;
+    for key in ["a/1.txt", "ab/2.jpg", "ab/3.txt"] {
+        put(&world, key).await;
+    }
+    assert_eq!(watch.event().await.unwrap()["s3"]["object"]["key"], "ab/3.txt");
+}

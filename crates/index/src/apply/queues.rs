@@ -39,7 +39,11 @@ pub(crate) fn change(context: &mut Context<'_>, command: &ChangeQueue) -> Applie
             }
             done()
         }
-        QueueChange::SetVisibility(entries) => set_visibility(context, queue, entries),
+        QueueChange::SetVisibility(entries) => {
+            let time = context.time();
+            set_visibility(context, queue, entries, time)
+        }
+        QueueChange::Hide(entries) => set_visibility(context, queue, entries, Timestamp(0)),
         QueueChange::Trim => {
             let before = *queue;
             let step = delete_oldest(context, queue, |sent| before.has_expired(sent, now))?;
@@ -64,7 +68,7 @@ fn is_bounded(change: &QueueChange) -> bool {
                 && visibility_seconds.is_none_or(is_timeout)
         }
         QueueChange::Delete(receipts) => receipts.len() <= ChangeQueue::BATCH_MAX,
-        QueueChange::SetVisibility(entries) => {
+        QueueChange::SetVisibility(entries) | QueueChange::Hide(entries) => {
             entries.len() <= ChangeQueue::BATCH_MAX && entries.iter().all(|(_, seconds)| is_timeout(*seconds))
         }
         QueueChange::Trim => true,
@@ -117,11 +121,17 @@ fn receive(context: &mut Context<'_>, queue: &mut QueueRecord, max: usize, secon
     Ok(Ok(Done::Received(receipts)))
 }
 
-fn set_visibility(context: &mut Context<'_>, queue: &mut QueueRecord, entries: &[(Receipt, u32)]) -> Applied {
+/// Changes the messages whose timeouts end after `ends_after`.
+fn set_visibility(
+    context: &mut Context<'_>,
+    queue: &mut QueueRecord,
+    entries: &[(Receipt, u32)],
+    ends_after: Timestamp,
+) -> Applied {
     let mut outcomes = Vec::new();
     for (receipt, seconds) in entries {
         outcomes.push(match queue::received(context.rows, queue, *receipt)? {
-            Some(message) if message.receives == receipt.receives && message.visible_at > context.time() => {
+            Some(message) if message.receives == receipt.receives && message.visible_at > ends_after => {
                 hide(context, queue, receipt.number, message, *seconds);
                 Ok(Marker::None)
             }

@@ -55,6 +55,7 @@ pub(crate) fn change(context: &mut Context<'_>, command: &ChangeTarget) -> Appli
         return done();
     };
     match &kind {
+        _ if !command.options.are_valid_for(&kind) => refuse!(Refusal::Malformed),
         TargetKind::External(external) if !external.is_bounded() => refuse!(Refusal::Malformed),
         TargetKind::Queue(queue) if !queue.attributes.is_valid() => refuse!(Refusal::Malformed),
         _ if before.is_some() => {}
@@ -62,8 +63,9 @@ pub(crate) fn change(context: &mut Context<'_>, command: &ChangeTarget) -> Appli
         _ if !has_room(context, account)? => refuse!(Refusal::TooManyTargets),
         _ => {}
     }
-    let created = before.map_or(now, |target| target.created);
-    context.save(row, &TargetRecord { created, modified: now, kind });
+    let created = before.as_ref().map_or(now, |target| target.created);
+    let options = command.options.clone().over(before.and_then(|target| target.options));
+    context.save(row, &TargetRecord { created, modified: now, kind, options });
     done()
 }
 

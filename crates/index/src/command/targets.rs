@@ -1,10 +1,10 @@
 //! Commands about targets and the messages of queues (changes 11–13).
 
-use super::CommandBody;
 use super::family::{Payload, Scope, command, family};
+use super::{CommandBody, Fields};
 use crate::apply::{Applied, Context, queues, targets};
-use crate::codec::{encoding, wire};
-use crate::records::{ExternalTarget, QueueAttributes, Receipt};
+use crate::codec::{Malformed, Reader, encoding, wire};
+use crate::records::{ExternalTarget, QueueAttributes, Receipt, TargetOptions};
 use bytes::Bytes;
 use esker_types::FormatLevel;
 
@@ -20,10 +20,38 @@ pub struct ChangeTarget {
     pub target: String,
     /// What to do.
     pub change: TargetChange,
+    /// The options to set in the same commit.
+    pub options: TargetOptions,
 }
-command! {
-    ChangeTarget { target, change } = 246, level: Five, scope: DirectoryGroup, adds_data: false
-        => targets::change
+wire! { ChangeTarget { target, change } without { options } }
+
+/// The tag of [`ChangeTarget::options`].
+const OPTIONS: u8 = 1;
+
+impl Payload for ChangeTarget {
+    const NUMBER: u8 = 246;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    const SCOPE: Scope = Scope::DirectoryGroup;
+    const ADDS_DATA: bool = false;
+
+    fn fields(&self) -> Fields {
+        Fields::default().with(OPTIONS, (!self.options.is_empty()).then_some(&self.options))
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        match tag {
+            OPTIONS => r.get().map(|options| self.options = options),
+            _ => Err(r.malformed()),
+        }
+    }
+
+    fn apply(&self, context: &mut Context<'_>) -> Applied {
+        targets::change(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        if self.options.is_empty() { Self::LEVEL } else { FormatLevel::Six }
+    }
 }
 
 /// What to do with a target.
@@ -89,6 +117,8 @@ pub enum QueueChange {
     SetVisibility(Vec<(Receipt, u32)>),
     /// One step of deleting the messages that are past the retention period.
     Trim,
+    /// Like `SetVisibility`, but also after the timeout has ended, until the message is received again. It needs level 6.
+    Hide(Vec<(Receipt, u32)>),
 }
 wire! { enum QueueChange {
     0 => Send(bodies),
@@ -96,6 +126,7 @@ wire! { enum QueueChange {
     2 => Delete(receipts),
     3 => SetVisibility(entries as Vec<SecondsFirst>),
     4 => Trim,
+    5 => Hide(entries),
 } }
 
 impl ChangeQueue {
@@ -115,6 +146,10 @@ impl Payload for ChangeQueue {
 
     fn apply(&self, context: &mut Context<'_>) -> Applied {
         queues::change(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        if matches!(self.change, QueueChange::Hide(_)) { FormatLevel::Six } else { Self::LEVEL }
     }
 
     fn adds_data(&self) -> bool {

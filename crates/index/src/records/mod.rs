@@ -69,7 +69,8 @@ pub use setting::{InitialSettings, SettingKind, SettingRecord};
 pub use snapshot::{KeptRecord, Schedule, ScheduleRecord, SnapshotRecord, SnapshotSummary};
 pub use stripe::{ShardRef, StripeRecord, Tally};
 pub use target::{
-    ExternalTarget, MessageRecord, QueueAttributes, QueueRecord, Receipt, TargetKind, TargetRecord,
+    ExternalTarget, MessageRecord, QueueAttributes, QueueRecord, Receipt, TargetKind, TargetOptions,
+    TargetRecord,
 };
 pub use undo::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
 pub use upload::{CompletedRecord, PartPage, PartRecord, UploadChecksum, UploadRecord};

@@ -1,9 +1,9 @@
 //! The targets of notifications: external addresses, and built-in queues with their messages (changes 11–13).
 
-use super::{Bare, record};
+use super::{Bare, Record, record, trailing_field};
 use crate::codec::wire;
 use bytes::Bytes;
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 
 /// A target. Its id is its account's id, a colon, and its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,8 +14,68 @@ pub struct TargetRecord {
     pub modified: Timestamp,
     /// What it is.
     pub kind: TargetKind,
+    /// Its options, unless none is set.
+    pub options: Option<TargetOptions>,
 }
-record! { "target", TargetRecord { created, modified, kind } }
+wire! { base TargetRecord { created, modified, kind } without { options } }
+
+impl Record for TargetRecord {
+    const NAME: &'static str = "target";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 1, 2];
+
+    fn format_level(&self, _group: FormatLevel) -> FormatLevel {
+        if self.options.is_some() { FormatLevel::Six } else { FormatLevel::Five }
+    }
+
+    trailing_field!(options);
+}
+
+/// The settings of a target that need format level 6.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TargetOptions {
+    /// A queue's `Policy`, as it was given. In a command, an empty one removes it.
+    pub policy: Option<String>,
+    /// A queue's `MaximumMessageSize`.
+    pub message_bytes_max: Option<u32>,
+    /// Whether an external target gets events in MinIO's format.
+    pub has_minio_format: bool,
+}
+wire! { TargetOptions { policy, message_bytes_max, has_minio_format } }
+
+impl TargetOptions {
+    /// Longest policy, in bytes, as in SQS.
+    pub const POLICY_BYTES_MAX: usize = 8 << 10;
+
+    /// The options of a target that had `before`, once a command has set these.
+    pub fn over(self, before: Option<TargetOptions>) -> Option<TargetOptions> {
+        let before = before.unwrap_or_default();
+        let after = TargetOptions {
+            policy: self.policy.or(before.policy).filter(|policy| !policy.is_empty()),
+            message_bytes_max: self.message_bytes_max.or(before.message_bytes_max),
+            has_minio_format: self.has_minio_format,
+        };
+        (!after.is_empty()).then_some(after)
+    }
+
+    /// Whether none is set.
+    pub fn is_empty(&self) -> bool {
+        *self == TargetOptions::default()
+    }
+
+    /// Whether a target of this kind can have them.
+    pub(crate) fn are_valid_for(&self, kind: &TargetKind) -> bool {
+        match kind {
+            TargetKind::External(_) => self.policy.is_none() && self.message_bytes_max.is_none(),
+            TargetKind::Queue(_) => {
+                !self.has_minio_format
+                    && self
+                        .policy
+                        .as_ref()
+                        .is_none_or(|policy| policy.len() <= TargetOptions::POLICY_BYTES_MAX)
+            }
+        }
+    }
+}
 
 /// Where a target's events go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,6 +169,16 @@ impl TargetRecord {
     pub fn account_of(id: &str) -> Option<&str> {
         let is_id = id.len() <= TargetRecord::ID_BYTES_MAX && id.bytes().all(|byte| byte.is_ascii_graphic());
         id.split_once(':').filter(|_| is_id).map(|(account, _)| account)
+    }
+
+    /// The policy of a queue that has one.
+    pub fn policy(&self) -> Option<&str> {
+        self.options.as_ref()?.policy.as_deref()
+    }
+
+    /// Whether it gets events in MinIO's format.
+    pub fn has_minio_format(&self) -> bool {
+        self.options.as_ref().is_some_and(|options| options.has_minio_format)
     }
 
     /// Its queue, if it is one.

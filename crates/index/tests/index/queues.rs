@@ -7,12 +7,15 @@ use crate::support::deliveries::{
 };
 use crate::support::requests::group_at;
 use crate::support::rows::Group;
-use esker_index::command::{ChangeQueue, Command, CommandBody, QueueChange, SweepQueues, TargetChange};
+use esker_index::command::{
+    ChangeQueue, ChangeTarget, Command, CommandBody, QueueChange, SweepQueues, TargetChange,
+};
 use esker_index::keys;
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::GetTarget;
 use esker_index::records::{
-    MessageRecord, QueueAttributes, QueueRecord, Receipt, Record as _, TargetKind, TargetRecord,
+    MessageRecord, QueueAttributes, QueueRecord, Receipt, Record as _, TargetKind, TargetOptions,
+    TargetRecord,
 };
 use esker_index::rows::Rows as _;
 use esker_types::{FormatLevel, RequestId, VersioningState};
@@ -46,7 +49,12 @@ fn a_command_for_one_kind_of_target_never_changes_the_other() {
     }
     group.now = group.now.plus_millis(1);
     group.run(on_target(HOOK, replace)).expect("it is replaced");
-    let replaced = TargetRecord { created, modified: group.now, kind: TargetKind::External(external("two")) };
+    let replaced = TargetRecord {
+        created,
+        modified: group.now,
+        kind: TargetKind::External(external("two")),
+        options: None,
+    };
     assert_eq!(group.answer(&GetTarget { target: HOOK.into() }), Some(replaced));
     group.run(on_target(HOOK, TargetChange::Remove)).expect("it is removed");
     assert_eq!(group.answer(&GetTarget { target: HOOK.into() }), None);
@@ -77,10 +85,42 @@ fn batches_bodies_and_attributes_are_bounded() {
     }
 }
 
+// changes 12
+#[test]
+fn options_need_level_six_and_last_until_their_queue_is_deleted() {
+    let create = |policy: &str| -> CommandBody {
+        let options = TargetOptions { policy: Some(policy.into()), ..TargetOptions::default() };
+        ChangeTarget {
+            target: QUEUE.into(),
+            change: TargetChange::CreateQueue(QueueAttributes::default()),
+            options,
+        }
+        .into()
+    };
+    for early in [create("{}"), on_queue(QueueChange::Hide(Vec::new()))] {
+        assert_eq!(with_queue().run(early), Err(Refusal::Malformed));
+    }
+    let mut group = group_at(FormatLevel::Six, VersioningState::Unversioned);
+    assert_eq!(group.run(create(&" ".repeat(TargetOptions::POLICY_BYTES_MAX + 1))), Err(Refusal::Malformed));
+    for (command, policy) in [
+        (create("{}"), Some("{}")),
+        (send(1), Some("{}")),
+        (on_target(QUEUE, TargetChange::PurgeQueue), Some("{}")),
+        (on_target(QUEUE, TargetChange::DeleteQueue), None),
+        (create(""), None),
+    ] {
+        group.run(command).expect("it is applied");
+        assert_eq!(
+            group.answer(&GetTarget { target: QUEUE.into() }).as_ref().and_then(TargetRecord::policy),
+            policy
+        );
+    }
+}
+
 /// Writes only the count, so the invariants don't hold afterwards.
 fn pretend_to_hold(group: &mut Group, target: &str, messages: u64) {
     let kind = TargetKind::Queue(QueueRecord { messages, ..queue(group).expect("a queue") });
-    let record = TargetRecord { created: group.now, modified: group.now, kind };
+    let record = TargetRecord { created: group.now, modified: group.now, kind, options: None };
     group.rows.put(keys::target(target), record.encode(FormatLevel::Five));
 }
 

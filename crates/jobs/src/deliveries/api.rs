@@ -1,7 +1,7 @@
 //! What operators do with deliveries. Errors can name a target's address, so only operators see them.
 
 use super::courier::Recipient as _;
-use super::messages::Composer;
+use super::event::Event;
 use super::{Deliveries, DeliveryId, replication};
 use crate::job::S3Future;
 use crate::request::{Family, Filter, Steer, no_such_job, visible};
@@ -14,7 +14,7 @@ use esker_index::command::DeliveryChange;
 use esker_index::query::{DeliveryStatus, ListDeliveries, ReadDelivery};
 use esker_index::records::ReplicationProgress;
 use esker_objects::authorize::Sender;
-use esker_s3::events::test_event;
+use esker_s3::events::Notice;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Target;
 use esker_types::BucketName;
@@ -65,8 +65,8 @@ impl Deliveries {
 
     /// Sends a test event from this node, and waits for its confirmation.
     pub(crate) async fn test(&self, target: &str) -> Result<(), S3Error> {
-        let message = Composer::new(target).notice("test", test_event, "", self.objects.now());
-        let sent = self.destinations.find(target).await?.send(&[message]).await;
+        let message = Event::notice(Notice::Test, target, "", self.objects.now());
+        let sent = self.destinations.find(target, None).await?.send(&[message]).await;
         sent.map_err(|error| {
             S3Error::message(ErrorCode::InvalidRequest, format!("The test event failed: {error}"))
         })

@@ -1,6 +1,7 @@
 //! Where a target's messages go: into a queue's rows, or through a connection that all of its deliveries on a node share.
 
 use super::courier::Recipient;
+use super::event::Event;
 use super::replication;
 use esker_client::Client;
 use esker_env::{Backoff, Clock};
@@ -67,8 +68,18 @@ struct Opened {
 /// A target as it was a moment ago.
 #[derive(Clone)]
 pub(crate) enum Destination {
-    External { kind: &'static str, sink: Arc<dyn Sink> },
-    Queue { objects: Arc<Objects>, target: String },
+    External {
+        objects: Arc<Objects>,
+        kind: &'static str,
+        sink: Arc<dyn Sink>,
+        has_minio_format: bool,
+    },
+    Queue {
+        objects: Arc<Objects>,
+        target: String,
+    },
+    /// A queue whose policy refuses the bucket, for this reason.
+    Refusing(String),
 }
 
 impl Destinations {
@@ -76,15 +87,20 @@ impl Destinations {
         Destinations { objects, sinks, open: Mutex::default() }
     }
 
+    /// A target as this bucket, or else an operator, may use it.
+    ///
     /// # Errors
     /// `NoSuchResource` if the target does not exist.
-    pub(super) async fn find(&self, id: &str) -> Result<Destination, S3Error> {
+    pub(super) async fn find(&self, id: &str, bucket: Option<&str>) -> Result<Destination, S3Error> {
         let missing = "The target does not exist. Add it with `esker target add`, or create the queue.";
-        let record = self.objects.target(id).await?;
-        let TargetKind::External(target) =
-            record.ok_or(S3Error::message(ErrorCode::NoSuchResource, missing))?.kind
-        else {
-            return Ok(Destination::Queue { objects: Arc::clone(&self.objects), target: id.to_owned() });
+        let record =
+            self.objects.target(id).await?.ok_or(S3Error::message(ErrorCode::NoSuchResource, missing))?;
+        if let Some(why) = bucket.and_then(|bucket| self.objects.queue_refusal(id, &record, bucket)) {
+            return Ok(Destination::Refusing(why));
+        }
+        let (objects, has_minio_format) = (Arc::clone(&self.objects), record.has_minio_format());
+        let TargetKind::External(target) = record.kind else {
+            return Ok(Destination::Queue { objects, target: id.to_owned() });
         };
         if target.is_store() {
             return Err(S3Error::message(
@@ -97,44 +113,54 @@ impl Destinations {
         if let Some(sink) =
             open.get(id).filter(|opened| opened.target == target).and_then(|opened| opened.sink.upgrade())
         {
-            return Ok(Destination::External { kind, sink });
+            return Ok(Destination::External { objects, kind, sink, has_minio_format });
         }
         let secret = self.objects.target_secret(&target)?;
         let sink = self.sinks.open(&Target { url: target.url.clone(), secret, ca: target.ca.clone() });
         let sink = sink.map_err(|error| S3Error::message(ErrorCode::InvalidArgument, error.0))?;
         open.retain(|_, opened| opened.sink.strong_count() > 0);
         open.insert(id.to_owned(), Opened { target, sink: Arc::downgrade(&sink) });
-        Ok(Destination::External { kind, sink })
+        Ok(Destination::External { objects, kind, sink, has_minio_format })
     }
 }
 
-impl Recipient<Message> for Destination {
+impl Recipient<Event> for Destination {
     fn kind(&self) -> &'static str {
         match self {
             Destination::External { kind, .. } => kind,
-            Destination::Queue { .. } => "queue",
+            Destination::Queue { .. } | Destination::Refusing(_) => "queue",
         }
     }
 
     fn limits(&self) -> (usize, usize) {
         match self {
             Destination::External { .. } => (1, IN_FLIGHT_MAX),
-            Destination::Queue { .. } => (ChangeQueue::SEND_MAX, 1),
+            Destination::Queue { .. } | Destination::Refusing(_) => (ChangeQueue::SEND_MAX, 1),
         }
     }
 
-    fn send<'a>(&'a self, messages: &'a [Message]) -> BoxFuture<'a, Result<(), String>> {
+    fn send<'a>(&'a self, events: &'a [Event]) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             match self {
-                Destination::External { sink, .. } => {
-                    for message in messages {
-                        send_with_retries(&**sink, message).await.map_err(|error| error.0)?;
+                Destination::Refusing(why) => Err(why.clone()),
+                Destination::External { objects, sink, has_minio_format, .. } => {
+                    for event in events {
+                        let body = match has_minio_format {
+                            true => {
+                                event.to_minio(objects).await.map_err(|error| error.message.into_owned())?
+                            }
+                            false => Some(event.to_s3(objects)),
+                        };
+                        let Some(body) = body else { continue };
+                        let message =
+                            Message { id: event.id.clone(), key: event.key.clone(), body: body.into() };
+                        send_with_retries(&**sink, &message).await.map_err(|error| error.0)?;
                     }
                     Ok(())
                 }
                 Destination::Queue { objects, target } => {
                     let change =
-                        QueueChange::Send(messages.iter().map(|message| message.body.clone()).collect());
+                        QueueChange::Send(events.iter().map(|event| event.to_s3(objects).into()).collect());
                     let command = ChangeQueue { target: target.clone(), change }.into();
                     let sent = objects.metadata.propose(GroupId::DIRECTORY, command, None).await;
                     sent.map(drop).map_err(|error| s3_error(error).message.into_owned())

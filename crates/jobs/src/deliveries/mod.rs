@@ -5,6 +5,7 @@
 pub(crate) mod api;
 mod courier;
 mod destination;
+mod event;
 mod messages;
 mod replication;
 mod window;
@@ -148,9 +149,7 @@ impl SharedKind for Deliveries {
                 REPLICATION => Claimed::Objects(Box::new(
                     Worker::claim(self, id, revision, Replicator::load(self, id).await?).await?,
                 )),
-                _ => Claimed::Events(Box::new(
-                    Worker::claim(self, id, revision, Composer::new(&id.target)).await?,
-                )),
+                _ => Claimed::Events(Box::new(Worker::claim(self, id, revision, Composer::new(id)).await?)),
             })
         })
     }

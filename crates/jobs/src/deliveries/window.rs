@@ -167,6 +167,12 @@ mod tests {
     use proptest::prelude::*;
     use proptest::sample::Index;
 
+    impl Item for Message {
+        fn key(&self) -> &str {
+            &self.key
+        }
+    }
+
     proptest! {
         // changes 10
         #[test]

@@ -6,7 +6,6 @@ use super::given::Given;
 use super::upload_steps::{Values, describe_upload};
 use super::{Sender, TlsVersion, operations};
 use esker_access::{AccountId, Circumstances, Context, KeyName, On, Operation as Row, Signature};
-use esker_s3::events::EventFilter;
 use esker_s3::request::Operation;
 use esker_s3::request::operation::{
     BucketSnapshots, DiffBucket, ListChanges, ListenBucketNotification, ResourceTags, TagsChange, UndoBucket,
@@ -104,10 +103,7 @@ impl Sender<'_> {
         | Operation::UndoJobs(UndoJobs { prefix, .. })
         | Operation::ListChanges(ListChanges { prefix, .. })
         | Operation::BucketSnapshots(BucketSnapshots { prefix, .. })
-        | Operation::ListenBucketNotification(ListenBucketNotification {
-            filter: EventFilter { prefix, .. },
-            ..
-        }) = operation
+        | Operation::ListenBucketNotification(ListenBucketNotification { prefix, .. }) = operation
         {
             return context.with(KeyName::Prefix, prefix);
         }

@@ -3,10 +3,12 @@
 use super::operations::Removes;
 use super::{Allowed, Need, Owner, Sender};
 use crate::observer;
+use crate::subscription::RuleScope;
 use crate::targets::target_id;
 use esker_access::{
     AccountId, Action, Asked, Context, EntityArn, EntityKind, KeyName, Operation as Row, Resource,
 };
+use esker_s3::events::{KeyFilter, Reading};
 use esker_s3::notification::is_target_name;
 use esker_s3::{ErrorCode, S3Error};
 
@@ -14,7 +16,7 @@ impl Sender<'_> {
     /// Decides about an action on a queue or another target, whether it exists or not. The list of queues has the name `*`.
     ///
     /// # Errors
-    /// `AccessDenied`. Targets have no policies of their own, so that is always the answer for another account's.
+    /// `AccessDenied`. A queue's policy grants callers nothing, so that is always the answer for another account's.
     pub fn may_use_target(&self, action: Action, account: AccountId, name: &str) -> Result<(), S3Error> {
         let resource = Resource::Queue { region: &self.objects.settings.region, account, name };
         if self.caller.principal.account().is_none_or(|own| own.id != account) {
@@ -47,13 +49,47 @@ impl Allowed<'_> {
         Ok(target_id(arn.account, &arn.name))
     }
 
-    /// Decides whether the events under a prefix of the request's bucket may go to a target. Events reveal keys, so the sender
-    /// must be allowed to read the same changes from the feed.
+    /// Decides which events of the request's bucket may go to a target. Events reveal keys, so a reading of the filter counts only
+    /// if the sender may read the same changes from the feed.
     ///
     /// # Errors
-    /// `AccessDenied`.
-    pub fn may_notify(&self, account: AccountId, name: &str, prefix: &str) -> Result<(), S3Error> {
+    /// `AccessDenied`, also if no reading counts, or wildcards reach too far.
+    pub fn may_notify(&self, account: AccountId, name: &str, keys: &KeyFilter) -> Result<RuleScope, S3Error> {
+        let bucket = self.bucket()?;
+        let shows_metadata = [Action::GetObject, Action::GetObjectVersion].into_iter().all(|action| {
+            let need = Need::new(action, Resource::AllObjects(bucket.name.as_str()), Owner::Bucket(bucket));
+            self.sender.decide(&need, Removes::Never, &|context| context).is_ok()
+        });
+        let (mut readings, mut refusal) = (Vec::new(), None);
+        for (reading, stem) in keys.stems() {
+            match self.may_list_changes(stem) {
+                Ok(()) => readings.push(reading),
+                Err(error) if reading == Reading::Wildcards => {
+                    let message = format!(
+                        "A rule's prefix is authorized up to its first wildcard; write a real * or ? as %2A or %3F. {}",
+                        error.message
+                    );
+                    return Err(S3Error::message(error.code, message));
+                }
+                Err(error) => refusal = Some(error),
+            }
+        }
+        refusal.filter(|_| readings.is_empty()).map_or(Ok(()), Err)?;
+        // The audit log records the last decision, which must not be one that was only tried.
         self.sender.may_use_target(Action::SendMessage, account, name)?;
+        Ok(RuleScope { readings, shows_metadata, has_minio_events: false })
+    }
+
+    /// Whether the request comes from `mc` or one of MinIO's SDKs, going by its `User-Agent`.
+    pub fn is_from_minio_client(&self) -> bool {
+        self.sender
+            .head
+            .headers
+            .get("user-agent")
+            .is_some_and(|agent| agent.as_bytes().starts_with(b"MinIO ("))
+    }
+
+    fn may_list_changes(&self, prefix: &str) -> Result<(), S3Error> {
         let bucket = self.bucket()?;
         let specific = |context: Context| context.with(KeyName::Prefix, prefix);
         for need in Row::ListChanges.needs(&Asked::default()).iter() {

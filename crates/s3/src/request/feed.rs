@@ -1,7 +1,7 @@
 //! The operations on a bucket's change feed, from their query parameters (changes 4, 14).
 
 use crate::error::{ErrorCode, S3Error};
-use crate::events::EventFilter;
+use crate::events::{EventFilter, Reading};
 use crate::request::operation::{FeedReaders, ListChanges, ListenBucketNotification, ReaderAction};
 use crate::request::query::Query;
 use crate::request::undo::{missing, number};
@@ -52,9 +52,15 @@ pub(super) fn readers(method: &str, bucket: BucketName, query: &Query) -> Result
 pub(super) fn listen(bucket: BucketName, query: &Query) -> Result<ListenBucketNotification, S3Error> {
     refuse_others(query, &[EVENTS, "prefix", "suffix", "ping"])?;
     let names = query.pairs().filter(|(name, _)| *name == EVENTS).map(|(_, value)| value);
+    let mut filter = EventFilter::new(names, part_of_key(query, "prefix")?, part_of_key(query, "suffix")?)?;
+    // Only MinIO has this call, so no filter for it is encoded.
+    let readings = [Reading::Literal, Reading::Wildcards];
+    filter.keys = filter.keys.read_as(&readings, &readings)?;
+    let prefix = filter.keys.stems().map(|(_, stem)| stem).min().unwrap_or_default().to_owned();
     Ok(ListenBucketNotification {
         bucket,
-        filter: EventFilter::new(names, part_of_key(query, "prefix")?, part_of_key(query, "suffix")?)?,
+        filter,
+        prefix,
         ping: Duration::from_secs(number(query, "ping", &(1..=300))?.unwrap_or(10)),
     })
 }

@@ -65,6 +65,18 @@ async fn a_request_has_the_event_its_id_and_the_token() {
 }
 
 #[tokio::test]
+async fn a_secret_can_have_any_scheme_of_authorization() {
+    // The first is the example of RFC 7617.
+    for (secret, value) in [
+        ("basic:Aladdin:open sesame", "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="),
+        ("authorization:Splunk a:b", "Splunk a:b"),
+    ] {
+        let (_, request) = exchange(secret, &message(), NO_CONTENT).await;
+        assert!(request.contains(&format!("authorization: {value}\r\n")), "{request}");
+    }
+}
+
+#[tokio::test]
 async fn the_signature_covers_the_time_and_the_body() {
     let (_, request) = exchange("hmac:hunter2", &message(), NO_CONTENT).await;
     // printf '1700000000.{"a":1}' | openssl dgst -sha256 -hmac hunter2

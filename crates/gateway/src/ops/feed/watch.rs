@@ -97,9 +97,9 @@ impl Watch {
     /// Waits for changes or the next ping. The position moves only if all goes well.
     async fn next_piece(&mut self) -> Result<String, S3Error> {
         let (core, bucket) = (&self.follower.core, &self.bucket);
-        let ListenBucketNotification { filter, ping, .. } = &self.input;
+        let ListenBucketNotification { filter, prefix, ping, .. } = &self.input;
         let wait = self.ping_at.saturating_duration_since(Instant::now());
-        let request = ChangeRequest { after: self.after, prefix: &filter.prefix, max: EVENTS_MAX, wait };
+        let request = ChangeRequest { after: self.after, prefix, max: EVENTS_MAX, wait };
         let page = core.changes(bucket, request).await?;
         let changes = page.changes.iter().filter_map(|(_, change)| Some((change, change.version()?)));
         let events: Vec<(&ChangeRecord, &ChangedVersion)> =

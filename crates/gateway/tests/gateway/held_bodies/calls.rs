@@ -28,6 +28,11 @@ const SQS_ROWS: &[(&str, &str)] = &[
     ("DeleteMessageBatch", r#"URL,"Entries":[{"Id":"a","ReceiptHandle":"r"}]"#),
     ("ChangeMessageVisibility", r#"URL,"ReceiptHandle":"r","VisibilityTimeout":1"#),
     ("ChangeMessageVisibilityBatch", r#"URL,"Entries":[{"Id":"a","ReceiptHandle":"r"}]"#),
+    ("ListQueueTags", "URL"),
+    ("TagQueue", "URL"),
+    ("UntagQueue", "URL"),
+    ("ListDeadLetterSourceQueues", "URL"),
+    ("ListMessageMoveTasks", r#""SourceArn":"arn:aws:sqs:us-east-1:ACCOUNT:events""#),
     ("PurgeQueue", "URL"),
     ("DeleteQueue", "URL"),
 ];
@@ -60,7 +65,8 @@ fn form_request(world: &World, name: &str) -> RequestBuilder {
 }
 
 fn sqs_request(world: &World, name: &str) -> RequestBuilder {
-    let members = SQS_ROWS.iter().find(|row| row.0 == name).map_or("", |row| row.1);
+    let members =
+        SQS_ROWS.iter().find(|row| row.0 == name).map_or("", |row| row.1).replace("ACCOUNT", &account());
     let url = format!(r#""QueueUrl":"http://{}/{}/events""#, world.address, account());
     let request = world.request("POST", "/").body(format!("{{{}}}", members.replace("URL", &url)));
     request.to(Service::Sqs).header("x-amz-target", format!("AmazonSQS.{name}"))

@@ -8,7 +8,7 @@ use crate::support::golden::{answer_at, command, pinned, query, record_at};
 use crate::support::import::name;
 use crate::support::requests::BUCKET;
 use esker_index::command::{
-    DeliveryChange, DeliveryReport, PutNotifications, QueueChange, SweepQueues, TargetChange,
+    ChangeTarget, DeliveryChange, DeliveryReport, PutNotifications, QueueChange, SweepQueues, TargetChange,
 };
 use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Done, OutcomeRecord, Refusal};
@@ -18,7 +18,7 @@ use esker_index::query::{
 };
 use esker_index::records::{
     DeliveryRecord, DeliveryRules, DeliveryState, ExternalTarget, MessageRecord, Position, QueueAttributes,
-    QueueRecord, Receipt, TargetKind, TargetRecord,
+    QueueRecord, Receipt, TargetKind, TargetOptions, TargetRecord,
 };
 use esker_types::{FormatLevel, Sequence, Timestamp};
 use expect_test::expect_file;
@@ -42,7 +42,7 @@ fn secured() -> ExternalTarget {
 }
 
 fn target(kind: TargetKind) -> TargetRecord {
-    TargetRecord { created: Timestamp(1), modified: Timestamp(2), kind }
+    TargetRecord { created: Timestamp(1), modified: Timestamp(2), kind, options: None }
 }
 
 fn message() -> MessageRecord {
@@ -208,4 +208,19 @@ fn answers() -> Named {
 fn the_bytes_of_notifications_are_golden() {
     let all = [commands(), outcomes(), rows(), queries(), answers()].concat();
     pinned(&all, &expect_file!["../../golden/level-5-notifications.txt"]);
+}
+
+#[test]
+fn the_bytes_of_options_are_pinned() {
+    let options =
+        TargetOptions { policy: Some("{}".into()), message_bytes_max: Some(9), has_minio_format: true };
+    let plain = target(TargetKind::External(external("a")));
+    assert_eq!(record_at(FormatLevel::Six, plain.clone()), record_at(LEVEL, plain.clone()));
+    let change = TargetChange::Add(external("a"));
+    let all = [
+        ("row", record_at(FormatLevel::Six, TargetRecord { options: Some(options.clone()), ..plain })),
+        ("add a target", command(ChangeTarget { target: HOOK.into(), change, options }.into())),
+        ("hide", command(on_queue(QueueChange::Hide(vec![(RECEIPT, 7)])))),
+    ];
+    pinned(&all, &expect_file!["../../golden/level-6-targets.txt"]);
 }

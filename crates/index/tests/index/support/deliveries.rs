@@ -25,7 +25,7 @@ pub(crate) fn external(url: &str) -> ExternalTarget {
 }
 
 pub(crate) fn on_target(target: &str, change: TargetChange) -> CommandBody {
-    ChangeTarget { target: target.into(), change }.into()
+    ChangeTarget { target: target.into(), change, options: Default::default() }.into()
 }
 
 pub(crate) fn create_queue(target: &str) -> CommandBody {

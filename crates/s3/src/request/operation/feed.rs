@@ -66,6 +66,8 @@ pub struct ListenBucketNotification {
     pub bucket: BucketName,
     /// Which changes to send.
     pub filter: EventFilter,
+    /// All of their keys begin with this: the given prefix, up to its first wildcard.
+    pub prefix: String,
     /// The time between two pings.
     pub ping: Duration,
 }

@@ -52,7 +52,11 @@ fn rule(rule: &Element, form: RuleForm) -> Result<NotificationRule, S3Error> {
     let events =
         rule.list("Event", EVENTS_MAX)?.into_iter().map(|event| Ok(event.leaf_text()?.trim().to_owned()));
     let events = events.collect::<Result<Vec<String>, S3Error>>()?;
-    let filter_rules = rule.child("Filter")?.map(filter_rules).transpose()?.unwrap_or_default();
+    let mut filter_rules = rule.child("Filter")?.map(filter_rules).transpose()?.unwrap_or_default();
+    // S3 returns `Prefix`, and MinIO `prefix`. The ARN shows which of them the rule was written for.
+    for (name, _) in filter_rules.iter_mut().filter(|_| target.account.is_some()) {
+        name[..1].make_ascii_uppercase();
+    }
     let [prefix, suffix] = ["prefix", "suffix"].map(|wanted| {
         let named = filter_rules.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted));
         named.map_or("", |(_, value)| value)
@@ -93,7 +97,7 @@ fn filter_rules(filter: &Element) -> Result<Vec<(String, String)>, S3Error> {
             let message = format!("A prefix or suffix has at most {KEY_BYTES_MAX} bytes, like a key.");
             return Err(S3Error::invalid_argument("FilterRule.Value", value, message));
         }
-        rules.push((name.to_owned(), value.to_owned()));
+        rules.push((name.to_ascii_lowercase(), value.to_owned()));
     }
     Ok(rules)
 }

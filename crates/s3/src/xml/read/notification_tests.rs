@@ -33,7 +33,7 @@ fn rules_are_written_as_they_were_given() {
          <QueueConfiguration><Id>a</Id>{QUEUE}{EVENT}</QueueConfiguration>\
          <CloudFunctionConfiguration><Id>c</Id><CloudFunction>arn:minio:sqs:eu-west-1:_:nats</CloudFunction>\
          {EVENT}{}</CloudFunctionConfiguration>",
-        filter(&[("Suffix", ".jpg"), ("PREFIX", " a/")]),
+        filter(&[("suffix", ".jpg"), ("prefix", " a/")]),
         filter(&[("prefix", "")]),
     );
     let configuration = read(&rules).expect("rules");

@@ -16,13 +16,15 @@ use crate::world::gateway::{Gateway, PAUSE};
 use esker_env::SeededRandom;
 use esker_index::command::{PutNotifications, TargetChange};
 use esker_index::query::ListDeliveries;
-use esker_index::records::QueueAttributes;
+use esker_index::records::{QueueAttributes, TargetOptions};
 use esker_objects::bucket_settings::BucketSetting as _;
 use esker_objects::queues::ReceiveRequest;
+use esker_objects::subscription::{RuleScope, Subscription};
 use esker_objects::targets::target_id;
 use esker_s3::S3Error;
+use esker_s3::events::Reading;
 use esker_s3::xml::read::notification_configuration;
-use esker_types::Sequence;
+use esker_types::{FormatLevel, GroupId, Sequence};
 use futures::future::join_all;
 use inbox::{Expected, Inbox};
 use std::collections::BTreeMap;
@@ -191,6 +193,12 @@ async fn configure(host: &Gateway, session: &Session, bucket: &'static str) {
     replication::configure(host, session).await;
 }
 
+const QUEUE_POLICY: &str = r#"{"Statement":{"Effect":"Allow","Principal":{"Service":"s3.amazonaws.com"},"Action":"sqs:SendMessage"}}"#;
+
+fn is_at_level_six(session: &Session) -> bool {
+    session.objects.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Six
+}
+
 async fn add_targets(session: &Session) -> Result<(), S3Error> {
     let objects = &session.objects;
     let attributes = QueueAttributes { visibility_seconds: VISIBILITY_SECONDS, ..QueueAttributes::default() };
@@ -199,27 +207,42 @@ async fn add_targets(session: &Session) -> Result<(), S3Error> {
         [(QUEUE, TargetChange::CreateQueue(attributes)), (WEBHOOK, TargetChange::Add(external))]
     {
         if objects.target(&id(session, name)).await?.is_none() {
-            objects.change_target(&id(session, name), change).await?;
+            let policy = (name == QUEUE && is_at_level_six(session)).then(|| QUEUE_POLICY.to_owned());
+            let options = TargetOptions { policy, ..TargetOptions::default() };
+            objects.change_target_with(&id(session, name), change, options).await?;
         }
     }
     Ok(())
 }
 
 async fn put_rules(session: &Session, rules: &[(&str, &[&str])]) -> Result<(), S3Error> {
-    let encode = |rules: &[(&str, &[&str])]| {
+    let scope = is_at_level_six(session)
+        .then(|| RuleScope { readings: Reading::ALL.to_vec(), ..RuleScope::default() });
+    // It selects every key, but only together with its scope.
+    let wildcard =
+        "<Filter><S3Key><FilterRule><Name>prefix</Name><Value>?</Value></FilterRule></S3Key></Filter>";
+    let filter = if scope.is_some() { wildcard } else { "" };
+    let parse = |rules: &[(&str, &[&str])]| {
         let rule = |(name, families): &(&str, &[&str])| {
             let events = families.iter().map(|family| format!("<Event>s3:{family}:*</Event>"));
             let (events, arn) = (events.collect::<Vec<_>>().concat(), format!("arn:minio:sqs::{name}:any"));
-            format!("<QueueConfiguration><Id>{name}</Id><Queue>{arn}</Queue>{events}</QueueConfiguration>")
+            format!(
+                "<QueueConfiguration><Id>{name}</Id><Queue>{arn}</Queue>{events}{filter}</QueueConfiguration>"
+            )
         };
         let rules: String = rules.iter().map(rule).collect();
         let xml = format!("<NotificationConfiguration>{rules}</NotificationConfiguration>");
-        notification_configuration(xml.as_bytes()).expect("good rules").encode()
+        notification_configuration(xml.as_bytes()).expect("good rules")
+    };
+    let subscription = |rule: &(&str, &[&str])| {
+        let mut subscription = Subscription::default();
+        subscription.push(parse(&[*rule]).rules.remove(0), scope.clone());
+        subscription.encode()
     };
     let put = |bucket| PutNotifications {
         bucket,
-        configuration: (!rules.is_empty()).then(|| encode(rules)),
-        targets: rules.iter().map(|rule| (id(session, rule.0), encode(&[*rule]))).collect(),
+        configuration: (!rules.is_empty()).then(|| parse(rules).encode()),
+        targets: rules.iter().map(|rule| (id(session, rule.0), subscription(rule))).collect(),
         sends_test: true,
     };
     session.objects.command(&session.bucket, |bucket| put(bucket).into()).await.map(drop)

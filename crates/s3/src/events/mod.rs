@@ -1,5 +1,10 @@
 //! Event notifications: which changes a subscriber wants, and the message that describes one (changes 8, 9).
 
+mod keys;
+mod minio;
+
+pub use keys::{KeyFilter, Reading};
+
 use crate::encoding::encode_for_list;
 use crate::error::{ErrorCode, S3Error};
 use crate::printable::printable;
@@ -27,10 +32,13 @@ const EVENTS: [&str; 12] = [
 /// They never fire, but `mc watch` and `mc mirror --watch` ask for them by default.
 const SILENT: [&str; 3] = ["ObjectAccessed:*", "BucketCreated:*", "BucketRemoved:*"];
 /// The other families of events in S3 and MinIO.
-const UNIMPLEMENTED: [&str; 8] = [
+const UNIMPLEMENTED: [&str; 11] = [
     "IntelligentTiering",
+    "LifecycleDelMarkerExpiration",
     "LifecycleTransition",
+    "MultipartUpload",
     "ObjectAccessed",
+    "ObjectAnnotation",
     "ObjectRestore",
     "ObjectTransition",
     "ReducedRedundancyLostObject",
@@ -46,13 +54,14 @@ const NO_ADDRESS: &str = "s3.amazonaws.com";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventFilter {
     events: BTreeSet<&'static str>,
-    /// Keys start with this.
-    pub prefix: String,
-    suffix: String,
+    /// The further events that MinIO selects by the same names.
+    minio_events: BTreeSet<&'static str>,
+    /// The keys.
+    pub keys: KeyFilter,
 }
 
 impl EventFilter {
-    /// A filter for events such as `s3:ObjectCreated:Put` and `s3:ObjectRemoved:*`.
+    /// A filter for events such as `s3:ObjectCreated:Put` and `s3:ObjectRemoved:*`. It takes prefix and suffix literally.
     ///
     /// # Errors
     /// `NotImplemented` for an event that Esker does not have, `InvalidArgument` for an unknown one.
@@ -61,23 +70,45 @@ impl EventFilter {
         prefix: &str,
         suffix: &str,
     ) -> Result<EventFilter, S3Error> {
-        let mut events = BTreeSet::new();
+        let (mut events, mut minio_events) = (BTreeSet::new(), BTreeSet::new());
         for name in names {
             events.extend(events_named(name)?);
+            minio_events.extend(minio_events_named(name));
         }
-        Ok(EventFilter { events, prefix: prefix.to_owned(), suffix: suffix.to_owned() })
+        Ok(EventFilter { events, minio_events, keys: KeyFilter::literal(prefix, suffix) })
+    }
+
+    /// Lets its names select what they do in MinIO, where an expiry is a removal and a change of tags a creation.
+    pub fn include_minio_events(&mut self) {
+        self.events.append(&mut self.minio_events);
     }
 
     /// Whether it selects this event, named without `s3:`, of this key.
     pub fn matches(&self, event: &str, key: &str) -> bool {
-        self.events.contains(event) && key.starts_with(&self.prefix) && key.ends_with(&self.suffix)
+        self.events.contains(event) && self.keys.matches(key)
     }
+}
+
+fn selects(name: &str, event: &str) -> bool {
+    name.strip_prefix("s3:")
+        .is_some_and(|name| name == event || name.strip_suffix(":*") == Some(family(event)))
+}
+
+fn minio_events_named(name: &str) -> impl Iterator<Item = &'static str> {
+    minio::NAMES.into_iter().filter(move |(_, theirs)| selects(name, theirs)).map(|(own, _)| own)
+}
+
+/// Whether only MinIO has this name for an event.
+pub(crate) fn is_minio_name(name: &str) -> bool {
+    minio_events_named(name).next().is_some() && !EVENTS.iter().any(|event| selects(name, event))
 }
 
 fn events_named(text: &str) -> Result<Vec<&'static str>, S3Error> {
     let name = text.strip_prefix("s3:").unwrap_or_default();
-    let is_named = |event: &&str| *event == name || name.strip_suffix(":*") == Some(family(event));
-    let events: Vec<&'static str> = EVENTS.into_iter().filter(is_named).collect();
+    let events: Vec<&'static str> = match is_minio_name(text) {
+        true => minio_events_named(text).collect(),
+        false => EVENTS.into_iter().filter(|event| selects(text, event)).collect(),
+    };
     if !events.is_empty() || SILENT.contains(&name) {
         Ok(events)
     } else if UNIMPLEMENTED.contains(&family(name)) {
@@ -197,19 +228,35 @@ impl fmt::Display for EventMessage<'_> {
     }
 }
 
-/// The message that a target gets when a bucket's rules are put (changes 7).
-pub fn test_event(bucket: &str, time: Timestamp) -> String {
-    notice("s3:TestEvent", bucket, time)
+/// A message that reports no change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// A bucket's rules were put (changes 7), or an operator tests the target.
+    Test,
+    /// The target has missed events of a bucket (changes 10).
+    Gap,
 }
 
-/// The message that tells a target that it has missed events of a bucket (changes 10).
-pub fn gap_event(bucket: &str, time: Timestamp) -> String {
-    notice("esker:Gap", bucket, time)
-}
+impl Notice {
+    fn event(self) -> &'static str {
+        match self {
+            Notice::Test => "s3:TestEvent",
+            Notice::Gap => "esker:Gap",
+        }
+    }
 
-fn notice(event: &str, bucket: &str, time: Timestamp) -> String {
-    let (time, bucket) = (format_iso8601(time), Quoted(bucket));
-    format!(r#"{{"Service":"Amazon S3","Event":"{event}","Time":"{time}","Bucket":{bucket}}}"#)
+    /// As S3 writes its test message. The ids come from the time, so that every attempt sends the same bytes.
+    pub fn to_s3(self, bucket: &str, time: Timestamp) -> String {
+        let (event, id, time, bucket) = (self.event(), time.0, format_iso8601(time), Quoted(bucket));
+        format!(
+            r#"{{"Service":"Amazon S3","Event":"{event}","Time":"{time}","Bucket":{bucket},"RequestId":"{id:016X}","HostId":"{id:016X}"}}"#
+        )
+    }
+
+    /// With the members that consumers of MinIO's events read. MinIO has no such messages.
+    pub fn to_minio(self, bucket: &str) -> String {
+        format!(r#"{{"EventName":"{}","Key":{},"Records":[]}}"#, self.event(), Quoted(&format!("{bucket}/")))
+    }
 }
 
 /// A string of JSON.
@@ -280,12 +327,12 @@ mod tests {
     #[test]
     fn notices_are_golden() {
         assert_eq!(
-            test_event("bucket", TIME),
-            r#"{"Service":"Amazon S3","Event":"s3:TestEvent","Time":"2026-03-04T05:06:07.000Z","Bucket":"bucket"}"#
+            Notice::Test.to_s3("bucket", TIME),
+            r#"{"Service":"Amazon S3","Event":"s3:TestEvent","Time":"2026-03-04T05:06:07.000Z","Bucket":"bucket","RequestId":"00064C2BC70BADC0","HostId":"00064C2BC70BADC0"}"#
         );
         assert_eq!(
-            gap_event("bucket", TIME),
-            test_event("bucket", TIME).replace("s3:TestEvent", "esker:Gap")
+            Notice::Gap.to_s3("bucket", TIME),
+            Notice::Test.to_s3("bucket", TIME).replace("s3:TestEvent", "esker:Gap")
         );
     }
 
@@ -299,6 +346,9 @@ mod tests {
             ("s3:ObjectAccessed:*", Ok(0)),
             ("s3:BucketCreated:*", Ok(0)),
             ("s3:Replication:*", Err(ErrorCode::NotImplemented)),
+            ("s3:ObjectCreated:PutTagging", Ok(1)),
+            ("s3:MultipartUpload:*", Err(ErrorCode::NotImplemented)),
+            ("s3:ObjectAnnotation:Put", Err(ErrorCode::NotImplemented)),
             ("s3:LifecycleTransition", Err(ErrorCode::NotImplemented)),
             ("ObjectCreated:Put", Err(ErrorCode::InvalidArgument)),
             ("s3:ObjectCreated:P*", Err(ErrorCode::InvalidArgument)),
