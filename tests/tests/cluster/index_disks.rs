@@ -442,7 +442,7 @@ async fn the_only_index_disk_is_recovered_in_place_while_it_knows_where_the_data
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "only with --long, like the other recovery of an index disk"]
+#[ignore = "only with --long: recovers a whole server"]
 async fn an_index_that_has_lost_stripes_is_not_recovered_in_place() {
     let mut cluster = server(4, 1);
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
