@@ -20,7 +20,11 @@ pub(super) fn assess(status: &mut Status, store: &Store, rebuilding: &Store) {
         |margin| rebuilds(&rebuilding.grown(NOTICE_PERCENT), margin),
     );
     if status.disks_needed.is_some() && problem(status).is_none() {
-        status.warnings.push(format!("the store is nearly full: {}", remedy(status)));
+        let sharing = match current_disks(status).any(|disk| disk.other_sharers > 0) {
+            true => ". Nodes on one file system divide its free space, even if each has a quota",
+            false => "",
+        };
+        status.warnings.push(format!("the store is nearly full: {}{sharing}", remedy(status)));
     }
 }
 

@@ -82,11 +82,6 @@ impl Intent {
         liveness: &LivenessOf<'_>,
     ) -> Result<(), ControlError> {
         let changed = self.applied_to(view);
-        let liveness = &|node| match self {
-            // What a drained server frees goes to those that share its space.
-            Intent::Drain(_) => liveness(node),
-            Intent::Convert { .. } => liveness(node).map(NodeLiveness::with_all_sharers),
-        };
         let later = |node| match self {
             // Only a working disk has a replica of the index, or room for one, to pass on.
             Intent::Drain(drained) if liveness(drained).is_some_and(|it| !it.is_down()) => {
