@@ -170,8 +170,9 @@ impl Calls {
     ) -> Result<String, ApiError> {
         let Doors { authenticator, throttle } = doors;
         let (core, head) = (arrival.core, arrival.request_head());
+        intended(head.query.as_bytes(), name);
         if !head.headers.contains_key(header::AUTHORIZATION) && arrival.actor().is_none() {
-            let call = read_unsigned(&head, body).await?;
+            let call = read_unsigned(&head, body, name).await?;
             understood(&call, name);
             return self.assume_role_with_token(arrival, call, id).await;
         }
@@ -179,6 +180,7 @@ impl Calls {
         let room = self.room.try_acquire().map_err(|_| busy("Too many calls at a time."))?;
         check_caller(authenticator, arrival, &head).await.map_err(|error| refusal(&error))?;
         let body = read(body, FORM_BYTES_MAX).await?;
+        intended(&body, name);
         let authenticate = || doors.authenticate(arrival, &body);
         let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
         let signed = authenticate()?;
@@ -291,6 +293,14 @@ async fn check_caller(
     Ok(())
 }
 
+/// Names a call that may be refused before it is parsed (s3-rules 43).
+fn intended(form: &[u8], name: &mut &'static str) {
+    if let Some(action) = Call::intended(form) {
+        *name = action.text();
+        request_trace::understood(name, None);
+    }
+}
+
 fn understood(call: &Call, name: &mut &'static str) {
     *name = call.action().text();
     request_trace::understood(name, None);
@@ -319,9 +329,14 @@ fn decide(
 }
 
 /// Reads the one call that needs no signature.
-async fn read_unsigned(head: &RequestHead<'_>, body: &mut RequestBody) -> Result<Call, ApiError> {
+async fn read_unsigned(
+    head: &RequestHead<'_>,
+    body: &mut RequestBody,
+    name: &mut &'static str,
+) -> Result<Call, ApiError> {
     let is_it = |pair: &[u8]| pair == b"Action=AssumeRoleWithWebIdentity";
-    match read_small(body).await.ok().map(|body| parameters(head, &body)) {
+    match read_small(body).await.ok().inspect(|body| intended(body, name)).map(|body| parameters(head, &body))
+    {
         // A form with another Action besides does not parse.
         Some(form) if form.split(|byte| *byte == b'&').any(is_it) => Call::parse(&form),
         _ => Err(unsigned()),

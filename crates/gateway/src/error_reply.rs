@@ -30,7 +30,7 @@ pub(crate) fn error_reply(head: &Parts, error: &S3Error, id: &str) -> Reply {
 pub(crate) fn record_error(error: &S3Error) {
     count_error(error.code.text());
     request_trace::refused(error.code.text());
-    match error.extra("ArgumentName") {
+    match error.extra("ArgumentName").filter(|name| !error.message.contains(name)) {
         // S3's own messages, which programs match, don't always name it.
         Some(name) => request_trace::explained(&format!("{name}: {}", error.message)),
         None => request_trace::explained(&error.message),

@@ -89,6 +89,12 @@ impl Call {
         directory.account_by_name(name).map(|account| account.id)
     }
 
+    /// The known action that a form names, however wrong the rest of it is. Only for logs and metrics.
+    pub fn intended(form: &[u8]) -> Option<Action> {
+        let name = form.split(|byte| *byte == b'&').find_map(|pair| pair.strip_prefix(b"Action="))?;
+        Operation::named(std::str::from_utf8(name).ok()?.trim_end()).map(|operation| operation.action)
+    }
+
     /// Reads a form.
     ///
     /// # Errors

@@ -58,6 +58,8 @@ pub struct BucketAccess {
     pub website: Option<WebsiteConfiguration>,
     /// Where lists count; none if it is its owner's alone.
     pub acl: Option<Acl>,
+    /// Whether Object Lock is enabled.
+    pub has_object_lock: bool,
     /// Whether Object Lock retains its new versions by default.
     pub has_default_retention: bool,
     /// How its new objects are encrypted.
@@ -156,18 +158,18 @@ impl BucketAccess {
         Access { public_access, object, ..self.as_policies() }
     }
 
-    /// Checks whom a client believes to own the bucket (access 17).
+    /// Whether the bucket belongs to the account that a client expects (access 17).
     ///
     /// # Errors
-    /// `InvalidBucketOwnerAWSAccountID` for what is no account's id, `AccessDenied` for another account.
-    pub(crate) fn check_owner(&self, expected: &str) -> Result<(), S3Error> {
+    /// `InvalidBucketOwnerAWSAccountID` for what is no account's id.
+    pub(crate) fn is_owned_by(&self, expected: &str) -> Result<bool, S3Error> {
         if expected == self.account_name {
-            return Ok(());
+            return Ok(true);
         }
         match AccountId::parse(expected) {
-            Some(id) if id == self.account.id => Ok(()),
+            Some(id) => Ok(id == self.account.id),
             None if expected != FIRST_ACCOUNT => Err(ErrorCode::InvalidBucketOwner.into()),
-            Some(_) | None => Err(ErrorCode::AccessDenied.into()),
+            None => Ok(false),
         }
     }
 }

@@ -114,7 +114,9 @@ pub fn refused(refusal: Refusal) -> S3Error {
         }
         Refusal::SettingsMoved => ErrorCode::OperationAborted,
         Refusal::NoObjectLock => {
-            let message = "Bucket is missing Object Lock Configuration";
+            let message = "Bucket is missing Object Lock Configuration. Enable it with PutObjectLockConfiguration before \
+                           setting a retention (x-amz-object-lock-mode, x-amz-object-lock-retain-until-date) or a legal \
+                           hold (x-amz-object-lock-legal-hold).";
             return S3Error::message(ErrorCode::InvalidRequest, message);
         }
         Refusal::InvalidBucketState => {

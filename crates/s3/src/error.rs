@@ -187,15 +187,27 @@ impl S3Error {
         self.code.status()
     }
 
-    /// 400 `InvalidArgument` that names the argument, as S3 does.
+    /// Makes the message name the header at fault, since clients show nothing else. S3's wording, which programs match,
+    /// stays at the start (s3-rules 43).
+    #[must_use]
+    pub fn naming(mut self, header: &str) -> S3Error {
+        if !self.message.contains(header) {
+            let stop = if self.message.ends_with(['.', '!']) { "" } else { "." };
+            self.message = format!("{}{stop} Check the header {header}.", self.message).into();
+        }
+        self
+    }
+
+    /// 400 `InvalidArgument` that names the argument, as S3 does. An `x-amz-` header is also named in the message.
     pub fn invalid_argument(
         name: &'static str,
         value: impl Into<String>,
         message: impl Into<Cow<'static, str>>,
     ) -> S3Error {
-        S3Error::message(ErrorCode::InvalidArgument, message)
+        let error = S3Error::message(ErrorCode::InvalidArgument, message)
             .with_extra("ArgumentName", name)
-            .with_extra("ArgumentValue", value)
+            .with_extra("ArgumentValue", value);
+        if name.starts_with("x-amz-") { error.naming(name) } else { error }
     }
 
     /// 412 `PreconditionFailed` that names the header that failed, as S3 does.

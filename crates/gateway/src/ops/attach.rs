@@ -10,7 +10,7 @@ use esker_s3::request::{AclHeaders, GovernanceBypass};
 use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{
-    BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, StorageClass, VersionId, VersionLock,
+    BucketLock, BucketName, FormatLevel, GroupId, LegalHold, ObjectKey, StorageClass, VersionId, VersionLock,
 };
 
 /// What a new version in this bucket gets.
@@ -22,14 +22,19 @@ pub(super) fn attachments(
     cx: OpContext<'_>,
     route: Route,
     tags: &TagSet,
-    lock: VersionLock,
+    mut lock: VersionLock,
     acl: Option<&AclHeaders>,
     storage_class: StorageClass,
 ) -> Result<Attachments, S3Error> {
     if lock.retention.is_some_and(|retention| retention.until <= cx.core.now()) {
         // lock-lifecycle 6
         let message = "The retain until date must be in the future!";
-        return Err(S3Error::message(ErrorCode::InvalidArgument, message));
+        return Err(S3Error::message(ErrorCode::InvalidArgument, message)
+            .naming("x-amz-object-lock-retain-until-date"));
+    }
+    if lock.legal_hold == Some(LegalHold::Off) && !cx.allowed.bucket()?.has_object_lock {
+        // It asks for what is the case anyway (lock-lifecycle 5).
+        lock.legal_hold = None;
     }
     let (owner, acl) = acls::of_upload(cx, acl)?;
     let attachments =

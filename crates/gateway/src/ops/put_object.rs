@@ -35,7 +35,7 @@ pub(super) async fn write(
     // Before the body is read: a client that waits for permission is refused before it sends anything.
     let route = cx.route()?;
     let attachments = attachments(cx, route, &tags, lock, acl.as_ref(), storage_class)?;
-    check_digest(cx, lock, &plan)?;
+    check_digest(cx, attachments.lock, &plan)?;
     let encryption = cx.new_encryption(route, &asked).await?;
     let encryption = encryption.as_ref();
 

@@ -100,6 +100,7 @@ impl Objects {
                 origin: self.origin(name).await?,
                 account: self.account_named(&summary.owner)?,
                 account_name: summary.owner,
+                has_object_lock: summary.lock.is_some(),
                 has_default_retention: summary.lock.is_some_and(|lock| lock.default.is_some()),
                 policy: policy.map(|policy| policy.policy),
                 public_access: Revocable::in_force(self.bucket_setting(name).await?),

@@ -9,6 +9,7 @@ mod bucket_list;
 mod context;
 mod creator;
 mod existing;
+mod expected_owner;
 mod find;
 mod given;
 mod guard;
@@ -46,6 +47,7 @@ use esker_s3::request::Request;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, GroupId, ObjectKey, Timestamp};
 use existing::Existing;
+use expected_owner::WrongOwner;
 use http::HeaderMap;
 use operations::{Removes, is_change, makes_version, names_version, removes_versions};
 use std::sync::Arc;
@@ -119,7 +121,7 @@ impl<'a> Sender<'a> {
         self = self.on(surface::of_request(request, row));
         let asked = operations::asked(&request.operation, request.at, headers);
         let of_bucket = facts.bucket.filter(|_| row != Row::CreateBucket);
-        let bucket = self.bucket(of_bucket, request.expected_bucket_owner.as_deref()).await;
+        let bucket = self.bucket(of_bucket).await;
         let bucket = bucket.map_err(|error| match (error.code, row) {
             (ErrorCode::NoSuchBucket, Row::ListTagsForResource | Row::TagResource | Row::UntagResource) => {
                 ErrorCode::NoSuchResource.into()
@@ -127,7 +129,13 @@ impl<'a> Sender<'a> {
             _ => error,
         })?;
         let source = facts.source.map(|source| &source.bucket);
-        let source = self.bucket(source, request.expected_source_owner.as_deref()).await?;
+        let source = self.bucket(source).await?;
+        let wrong_owner = WrongOwner::find(request, bucket.as_deref(), source.as_deref())?;
+        // A wrong owner is named only after the decision, but comes before any other refusal.
+        let refusal = |error: S3Error| match wrong_owner {
+            Some(_) if error.code != ErrorCode::AccessDenied => ErrorCode::AccessDenied.into(),
+            _ => error,
+        };
 
         observer::audited(|notes| {
             notes.is_change = is_change(row, &asked);
@@ -135,11 +143,13 @@ impl<'a> Sender<'a> {
         });
         if matches!(row, Row::AbortMultipartUpload | Row::ListParts) {
             // In a box, as all that few requests need.
-            self.has_begun_upload = Box::pin(self.has_begun(&request.operation, bucket.as_deref())).await?;
+            self.has_begun_upload =
+                Box::pin(self.has_begun(&request.operation, bucket.as_deref())).await.map_err(refusal)?;
         }
-        let step = self.step(&request.operation, bucket.as_deref()).await?;
+        let step = self.step(&request.operation, bucket.as_deref()).await.map_err(refusal)?;
         let manages_readers = self.manages_readers(row, bucket.as_deref());
         let mut removal = Removal::Allowed;
+        let mut is_decided = row != Row::DeleteObjects;
         // Only the body names a role; see `may_pass_role`.
         for need in row.needs(&asked).iter().filter(|need| need.on != On::Role) {
             let on = need.on;
@@ -160,13 +170,14 @@ impl<'a> Sender<'a> {
             };
             let need = Need::new(self.or_permitted_list(need.action), resource, Owner::of(bucket));
             if manages_readers || self.waits_for_body(row, &need) || self.abandons_import(row, bucket) {
+                is_decided = false;
                 continue;
             }
             let existing = match need.owner {
                 Owner::Bucket(bucket) if on == On::Object && makes_version(row, need.action) => {
-                    self.replaced(need.action, bucket, about).await?
+                    self.replaced(need.action, bucket, about).await.map_err(refusal)?
                 }
-                _ => self.existing(need.action, need.owner, about).await?,
+                _ => self.existing(need.action, need.owner, about).await.map_err(refusal)?,
             };
             let need = Need { existing: Some(&existing), ..need };
             let decide = |values: Values<'_>| {
@@ -176,11 +187,14 @@ impl<'a> Sender<'a> {
             };
             // An upload's values describe the object that it writes, not the one that a part is copied from.
             let step = step.as_deref().filter(|_| on != On::Source);
-            if upload_steps::decide(step, decide)? == Removal::Refused {
+            if upload_steps::decide(step, decide).map_err(refusal)? == Removal::Refused {
                 removal = Removal::Refused;
             }
         }
         self.refuse_strangers(row, bucket.as_deref())?;
+        if let Some(wrong) = wrong_owner {
+            return Err(if is_decided { wrong.named() } else { wrong.named_if_listable(&self) });
+        }
         imported::check_readable(row, bucket.as_deref(), source.as_deref())?;
         mirrors::check_readable(row, bucket.as_deref(), source.as_deref())?;
         if removal == Removal::Refused {
@@ -224,12 +238,8 @@ impl<'a> Sender<'a> {
         self.decide(&need, Removes::Never, &|context| context).map(drop)
     }
 
-    /// What a bucket says, if the request names one, and if it belongs to whom the client believes.
-    async fn bucket(
-        &self,
-        name: Option<&BucketName>,
-        expected_owner: Option<&str>,
-    ) -> Result<Option<Arc<BucketAccess>>, S3Error> {
+    /// What a bucket says, if the request names one.
+    async fn bucket(&self, name: Option<&BucketName>) -> Result<Option<Arc<BucketAccess>>, S3Error> {
         let Some(name) = name else { return Ok(None) };
         let presumed = match self.knowledge {
             Knowledge::Presumed => self.objects.presumed_access(name).await,
@@ -240,11 +250,7 @@ impl<'a> Sender<'a> {
             Ok(Some(presumed)) => Ok(presumed),
             Err(error) => Err(error),
         };
-        let bucket = bucket.map_err(|error| self.to_strangers(error))?;
-        if let Some(expected) = expected_owner {
-            bucket.check_owner(expected)?;
-        }
-        Ok(Some(bucket))
+        bucket.map(Some).map_err(|error| self.to_strangers(error))
     }
 
     /// Decides about one thing. `specific` adds what only this operation's conditions can ask for.

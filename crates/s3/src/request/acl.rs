@@ -54,8 +54,9 @@ impl AclHeaders {
         let mut grants = Vec::new();
         for name in headers.keys().map(http::HeaderName::as_str).filter(|name| name.starts_with(GRANTS)) {
             let known = PERMISSIONS.iter().find(|(known, _)| *known == name);
-            let (header, permission) = known
-                .ok_or_else(|| S3Error::invalid_argument(GRANTS, name, "There is no such permission"))?;
+            let (header, permission) = known.ok_or_else(|| {
+                S3Error::invalid_argument(GRANTS, name, format!("There is no such permission: {name}"))
+            })?;
             let text = header_text(headers, header).unwrap_or_default();
             for grantee in grantees(header, &text)? {
                 grants.push(AclGrant { grantee, permission: (*permission).to_owned() });
@@ -65,7 +66,8 @@ impl AclHeaders {
             (Some(_), false) => Err(S3Error::message(
                 ErrorCode::InvalidRequest,
                 "Specifying both Canned ACLs and Header Grants is not allowed",
-            )),
+            )
+            .naming("x-amz-acl")),
             (Some(name), true) => Ok(Some(AclHeaders::Canned(name))),
             (None, false) => Ok(Some(AclHeaders::Grants(grants))),
             (None, true) => Ok(None),

@@ -75,7 +75,8 @@ pub(super) fn refuse_garbled(headers: &HeaderMap) -> Result<(), S3Error> {
                 name,
                 text,
                 "Expected either a single * or a list of ETags, in ASCII",
-            ));
+            )
+            .naming(name));
         }
     }
     Ok(())

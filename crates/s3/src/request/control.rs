@@ -28,6 +28,28 @@ fn below_jobs(path: &str) -> Option<&str> {
     path.strip_prefix(JOBS).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
+/// The name of the operation by method and path alone, for a request that can't be parsed.
+pub(super) fn intended(head: &RequestHead<'_>) -> Option<&'static str> {
+    let segments: Vec<&str> = head.path.split_terminator('/').skip(2).collect();
+    Some(match (head.method.as_str(), segments.as_slice()) {
+        ("GET", ["configuration", _]) => "GetAccountPublicAccessBlock",
+        ("PUT", ["configuration", _]) => "PutAccountPublicAccessBlock",
+        ("DELETE", ["configuration", _]) => "DeleteAccountPublicAccessBlock",
+        ("GET", ["tags", ..]) => "ListTagsForResource",
+        ("POST", ["tags", ..]) => "TagResource",
+        ("DELETE", ["tags", ..]) => "UntagResource",
+        ("GET", ["jobs"]) => "ListJobs",
+        ("POST", ["jobs"]) => "CreateJob",
+        ("GET", ["jobs", _]) => "DescribeJob",
+        ("POST", ["jobs", _, "priority"]) => "UpdateJobPriority",
+        ("POST", ["jobs", _, "status"]) => "UpdateJobStatus",
+        ("GET", ["jobs", _, "tagging"]) => "GetJobTagging",
+        ("PUT", ["jobs", _, "tagging"]) => "PutJobTagging",
+        ("DELETE", ["jobs", _, "tagging"]) => "DeleteJobTagging",
+        _ => return None,
+    })
+}
+
 /// What a request asks by this API; `None` if it is one of another.
 ///
 /// # Errors

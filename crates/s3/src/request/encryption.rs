@@ -136,17 +136,23 @@ fn check_context(context: &str) -> Result<(), S3Error> {
 /// The key that a part is to be encrypted with, which has to be its upload's.
 pub(super) fn part_key(headers: &HeaderMap) -> Result<Option<CustomerKey>, S3Error> {
     let Some(sent) = Sent::of(headers, &OBJECT)? else { return Ok(None) };
-    let invalid = |message| S3Error::message(ErrorCode::InvalidArgument, message);
-    let key = sent.key.ok_or(invalid(
+    let invalid = |header, message| S3Error::message(ErrorCode::InvalidArgument, message).naming(header);
+    let key = sent.key.ok_or_else(|| invalid(
+        OBJECT.key,
         "Requests specifying Server Side Encryption with Customer provided keys must provide an appropriate secret key.",
     ))?;
-    let md5 = sent.md5.ok_or(invalid(
+    let md5 = sent.md5.ok_or_else(|| invalid(
+        OBJECT.md5,
         "Requests specifying Server Side Encryption with Customer provided keys must provide the client calculated MD5 of \
          the secret key.",
     ))?;
-    let key = decode(&key).ok_or(invalid("The secret key was invalid for the specified algorithm."))?;
+    let key = decode(&key)
+        .ok_or_else(|| invalid(OBJECT.key, "The secret key was invalid for the specified algorithm."))?;
     if key.md5() != md5 {
-        return Err(invalid("The calculated MD5 hash of the key did not match the hash that was provided."));
+        return Err(invalid(
+            OBJECT.md5,
+            "The calculated MD5 hash of the key did not match the hash that was provided.",
+        ));
     }
     Ok(Some(key))
 }
@@ -164,7 +170,7 @@ pub(super) fn source_key(headers: &HeaderMap) -> Result<Option<CustomerKey>, S3E
 /// Whoever reads has to show the right key, and learns no more than that another one is not it.
 fn offered(headers: &HeaderMap, names: &Names) -> Result<Option<CustomerKey>, S3Error> {
     let Some(sent) = Sent::of(headers, names)? else { return Ok(None) };
-    let Some(key) = sent.key else { return Err(missing_key()) };
+    let Some(key) = sent.key else { return Err(missing_key().naming(names.key)) };
     let key = decode(&key).filter(|key| sent.md5.as_ref() == Some(&key.md5()));
     key.map(Some).ok_or(ErrorCode::AccessDenied.into())
 }
@@ -206,9 +212,9 @@ impl Sent {
                 ErrorCode::InvalidArgument,
                 "Requests specifying Server Side Encryption with Customer provided keys must provide a valid encryption \
                  algorithm.",
-            )),
+            ).naming(names.algorithm)),
             Some(CustomerKey::ALGORITHM) => Ok(Some(Sent { key, md5 })),
-            Some(_) => Err(ErrorCode::InvalidEncryptionAlgorithm.into()),
+            Some(_) => Err(S3Error::new(ErrorCode::InvalidEncryptionAlgorithm).naming(names.algorithm)),
         }
     }
 }

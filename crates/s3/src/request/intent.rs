@@ -4,7 +4,7 @@
 use crate::request::operation::ConfigurationOperation;
 use crate::request::query::Query;
 use crate::request::view::parse_name;
-use crate::request::{Caller, Hosting, Request, RequestHead, feed, is_control, subresource};
+use crate::request::{Caller, Hosting, Request, RequestHead, control, feed, is_control, subresource};
 use esker_types::BucketName;
 use http::{Method, header};
 
@@ -23,6 +23,9 @@ impl Intent {
         Intent::of_target(head, hosting).or_else(|| {
             // The names of Esker's own operations, and those of S3 Control, depend on their parameters.
             let Ok(request) = Request::parse(head, hosting, Caller::Signed) else {
+                if is_control(head) {
+                    return control::intended(head).map(|operation| Intent { operation, bucket: None });
+                }
                 return Intent::of_subresource(head, hosting);
             };
             let facts = request.operation.facts();

@@ -142,7 +142,7 @@ pub(super) fn website_redirect(headers: &HeaderMap) -> Result<Option<String>, S3
     };
     let is_known = ["/", "http://", "https://"].iter().any(|start| location.starts_with(start));
     if !is_known || location.chars().count() > REDIRECT_BYTES_MAX {
-        return Err(ErrorCode::InvalidRedirectLocation.into());
+        return Err(S3Error::new(ErrorCode::InvalidRedirectLocation).naming(WEBSITE_REDIRECT));
     }
     Ok(Some(location))
 }
