@@ -8,6 +8,7 @@ use crate::snapshots::{period, seconds};
 use crate::terminal::{confirm_change, note};
 use clap::{Args, Subcommand};
 use esker_client::Client;
+use esker_s3::notification::TargetArn;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -31,7 +32,8 @@ pub(crate) enum QueueCommand {
     List,
     /// Shows a queue's ARN, settings and number of messages
     Show {
-        /// The queue's name
+        /// The queue's name or ARN
+        #[arg(value_parser = address)]
         name: String,
     },
     /// Changes a queue's settings; what you leave out stays as it is
@@ -77,6 +79,19 @@ struct Queue {
     visibility_timeout_seconds: u32,
     receive_wait_seconds: u32,
     policy: Option<Value>,
+}
+
+/// What stands for the `QueueUrl` of a queue with this name or ARN.
+fn address(text: &str) -> Result<String, String> {
+    if !text.starts_with("arn:") {
+        return Ok(text.to_owned());
+    }
+    let TargetArn { account, name, .. } =
+        TargetArn::parse(text).map_err(|error| error.message.into_owned())?;
+    Ok(match account {
+        Some(account) => format!("{account}/{name}"),
+        None => name,
+    })
 }
 
 fn seconds_or_zero(text: &str) -> Result<u32, String> {
@@ -152,7 +167,7 @@ async fn read(client: &Client, name: &str) -> Result<Queue, Error> {
     let text = |name: &str| reply["Attributes"][name].as_str().unwrap_or_default();
     let number = |name: &str| text(name).parse::<u32>().map_err(|_| Error::unreadable(&reply.to_string()));
     Ok(Queue {
-        name: name.to_owned(),
+        name: name.rsplit('/').next().unwrap_or(name).to_owned(),
         arn: text("QueueArn").to_owned(),
         messages: number("ApproximateNumberOfMessages")?,
         messages_in_flight: number("ApproximateNumberOfMessagesNotVisible")?,

@@ -63,6 +63,11 @@ pub(crate) enum TargetCommand {
         #[arg(long)]
         account: Option<String>,
     },
+    /// Shows one target or queue, and the buckets that send to it
+    Show {
+        #[command(flatten)]
+        target: TargetArgs,
+    },
     /// Sends a test event from the server, or tries a store's keys; fails unless the target confirms it
     Test {
         #[command(flatten)]
@@ -139,6 +144,12 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
         TargetCommand::List { account } => {
             let list = client.targets(account.as_deref()).await?;
             Ok(Report::new(tables(&list), &list))
+        }
+        TargetCommand::Show { target } => {
+            let found = client.target(target.name()).await?.ok_or_else(|| {
+                Error::Failed(format!("there is no target {}; see esker target list", target.name))
+            })?;
+            Ok(Report::new(tables(&TargetList { targets: vec![found.clone()] }), &found))
         }
         TargetCommand::Test { target } => {
             let Target { name, arn, kind, .. } = client.test_target(target.name()).await?;

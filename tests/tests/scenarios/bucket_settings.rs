@@ -28,6 +28,7 @@ pub(crate) fn commands(terminal: &Terminal) {
     assert!(terminal.run("bucket versioning photos off").failure().contains("InvalidBucketState"));
     assert!(terminal.run("bucket show nothing").failure().contains("NoSuchBucket"));
     rules_and_queues(terminal);
+    rules_that_miss_events(terminal);
     website(terminal);
     terminal.run("bucket rm site --with-all-versions --yes").success();
 }
@@ -50,6 +51,7 @@ fn rules_and_queues(terminal: &Terminal) {
         ("add site missing", "no such queue"),
         ("add site pictures --event putt", "putt"),
         ("add site pictures --event put,get", "no events for reads"),
+        ("add site pictures --event BucketCreated:*", "leave s3:BucketCreated:* out"),
         ("add site pictures --id a&b", "same Id"),
         ("add site http://127.0.0.1/hook", "esker target add"),
         ("remove site missing", "has no rule"),
@@ -86,6 +88,36 @@ fn rules_and_queues(terminal: &Terminal) {
     assert_eq!(stored(), before, "the other rule stays, although its queue is gone");
     assert!(terminal.run(add).failure().contains("the existing rule \"a&b\""));
     assert!(terminal.run("queue show other").failure().contains("there is no queue other"));
+}
+
+fn rules_that_miss_events(terminal: &Terminal) {
+    let (list, arn) = ("bucket notification list site", terminal.text("queue show pictures", "/arn"));
+    assert!(terminal.run(list).success().contains("other:webhook (missing)"));
+    assert!(terminal.run("target show nothing").failure().contains("there is no target nothing"));
+    terminal.check(&[
+        (list, "/rules/0/targetMissing", json!(true)),
+        ("target show other", "/kind", json!("missing")),
+        ("target show pictures", "/arn", json!(arn)),
+        (&format!("queue show {arn}"), "/name", json!("pictures")),
+        ("queue show arn:minio:sqs::pictures:webhook", "/arn", json!(arn)),
+    ]);
+    let foreign = terminal.run("queue show arn:aws:sqs:us-east-1:000000000001:pictures");
+    assert_eq!(foreign.code, Some(1), "{foreign:?}");
+
+    let reads = rule("reads", &arn, "").replace("ObjectCreated", "ObjectAccessed");
+    send(&terminal.server, put_rules("site", &[reads])).expect_status(200);
+    terminal.check(&[(list, "/rules/0/targetMissing", json!(false))]);
+    assert!(terminal.run(list).stderr.contains("which Esker never sends"));
+    for (filter, warns) in
+        [("prefix day%3D*/", true), ("suffix a+?", true), ("prefix day=*/ --suffix %2A", false)]
+    {
+        let added = terminal.run(&format!("bucket notification add site pictures --{filter}"));
+        assert_eq!(
+            (added.code, added.stderr.contains("escapes and wildcards")),
+            (Some(0), warns),
+            "{added:?}"
+        );
+    }
 }
 
 fn website(terminal: &Terminal) {

@@ -5,9 +5,12 @@ use crate::Error;
 use crate::format::table;
 use crate::location::{LocationArgs, whole_bucket};
 use crate::report::Report;
+use crate::terminal::note;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
+use esker_client::api::targets::MISSING;
 use esker_client::{Client, Fields as _, Method, Request};
+use esker_s3::encoding::{Plus, decode};
 use esker_s3::notification::{TargetArn, is_target_name};
 use esker_s3::printable::printable;
 use esker_s3::xml::{Element, Writer};
@@ -16,6 +19,8 @@ use serde_json::json;
 use std::collections::BTreeSet;
 
 const ROOT: &str = "NotificationConfiguration";
+/// The families of events that the server accepts for the sake of `mc`, but never sends.
+const SILENT: [&str; 3] = ["s3:ObjectAccessed:", "s3:BucketCreated:", "s3:BucketRemoved:"];
 
 #[derive(Subcommand)]
 pub(crate) enum NotificationCommand {
@@ -47,7 +52,7 @@ pub(crate) struct NewRule {
     /// put, delete, or names such as s3:ObjectTagging:Put, separated by commas
     #[arg(long, value_delimiter = ',', default_value = "put,delete")]
     event: Vec<String>,
-    /// Only keys that end with this. From format level 6, it and the prefix also match with * and ? as wildcards, and URL-decoded
+    /// Only keys that end with this. From format level 6, it and the prefix also match with * and ? as wildcards, or URL-decoded, but not both at once
     #[arg(long)]
     suffix: Option<String>,
     /// The rule's id, which its messages carry [default: generated]
@@ -57,12 +62,16 @@ pub(crate) struct NewRule {
 
 /// A rule, spelled as in its document.
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Rule {
     id: String,
     arn: String,
     events: BTreeSet<String>,
     prefix: String,
     suffix: String,
+    /// None if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target_missing: Option<bool>,
 }
 
 fn name_or_arn(text: &str) -> Result<String, &'static str> {
@@ -98,6 +107,7 @@ impl Rule {
             events: rule.all("Event").map(|event| event.text.clone()).collect(),
             prefix: filter("prefix"),
             suffix: filter("suffix"),
+            target_missing: None,
         }
     }
 
@@ -117,9 +127,32 @@ impl Rule {
         w.element("Filter", |w| w.element("S3Key", write_filters));
     }
 
+    fn silent_event(&self) -> Option<&String> {
+        self.events.iter().find(|event| SILENT.iter().any(|family| event.starts_with(family)))
+    }
+
+    /// Says where the rule selects less than it seems to.
+    fn warn(&self) {
+        let warn = |text: String| note(&format!("esker: warning: the rule {:?} {text}", self.id));
+        for (name, value) in [("prefix", &self.prefix), ("suffix", &self.suffix)] {
+            if value.contains(['*', '?'])
+                && let Ok(decoded) = decode(value, Plus::Space)
+                && decoded != *value
+            {
+                warn(format!(
+                    "has both escapes and wildcards in its {name} {value:?}. Beside wildcards, % and + match only themselves; \
+                     if you mean {decoded:?}, write that instead"
+                ));
+            }
+        }
+        if let Some(event) = self.silent_event() {
+            warn(format!("names {}, which Esker never sends", printable(event)));
+        }
+    }
+
     /// Whether it is the wanted rule, which may leave its id to the server.
     fn satisfies(&self, wanted: &Rule) -> bool {
-        let Rule { id, arn, events, prefix, suffix } = wanted;
+        let Rule { id, arn, events, prefix, suffix, .. } = wanted;
         // MinIO's form of an ARN names no account.
         let is_same_target =
             TargetArn::parse(arn).ok().zip(TargetArn::parse(&self.arn).ok()).is_some_and(|(one, other)| {
@@ -136,6 +169,7 @@ pub(super) async fn run(client: &Client, command: NotificationCommand) -> Result
         NotificationCommand::Add(given) => add(client, given).await,
         NotificationCommand::List { bucket } => {
             let rules = rules(client, &bucket).await?;
+            rules.iter().for_each(Rule::warn);
             Ok(Report::new(describe(&rules) + "\n", &json!({ "bucket": bucket, "rules": rules })))
         }
         NotificationCommand::Remove { bucket, id } => {
@@ -167,11 +201,13 @@ async fn add(client: &Client, given: NewRule) -> Result<Report, Error> {
         events: given.event.iter().map(|name| event_name(name.trim())).collect(),
         prefix: location.prefix.clone(),
         suffix: given.suffix.unwrap_or_default(),
+        target_missing: None,
     };
-    if wanted.events.iter().any(|event| event.starts_with("s3:ObjectAccessed:")) {
-        return Err(Error::Usage(
-            "Esker sends no events for reads; leave get and s3:ObjectAccessed out of --event".to_owned(),
-        ));
+    if let Some(event) = wanted.silent_event() {
+        return Err(Error::Usage(format!(
+            "Esker sends no events for reads (get) or for buckets; leave {} out of --event",
+            printable(event)
+        )));
     }
     let is_new = !stored.iter().any(|rule| Rule::read(rule).satisfies(&wanted));
     if is_new && let Err(error) = client.send(put(bucket, &stored, Some(&wanted))).await {
@@ -185,12 +221,17 @@ async fn add(client: &Client, given: NewRule) -> Result<Report, Error> {
             None => error.into(),
         });
     }
-    let rule =
-        rules(client, bucket).await?.into_iter().find(|rule| rule.satisfies(&wanted)).ok_or_else(|| {
+    let rule = self::stored(client, bucket)
+        .await?
+        .iter()
+        .map(Rule::read)
+        .find(|rule| rule.satisfies(&wanted))
+        .ok_or_else(|| {
             Error::Failed(format!(
                 "another client replaced the rules of {bucket} at the same time; repeat this command"
             ))
         })?;
+    rule.warn();
     let document = json!({ "bucket": bucket, "rule": rule, "added": is_new });
     let text = format!(
         "{bucket} {} has this rule:\n{}\n",
@@ -213,8 +254,28 @@ async fn stored(client: &Client, bucket: &str) -> Result<Vec<Element>, Error> {
     Ok(client.xml(Request::bucket(Method::GET, bucket).flag("notification"), ROOT).await?.children)
 }
 
+/// The rules, each with whether its target is missing. Only those who may list targets learn that.
 pub(super) async fn rules(client: &Client, bucket: &str) -> Result<Vec<Rule>, Error> {
-    Ok(stored(client, bucket).await?.iter().map(Rule::read).collect())
+    let mut rules: Vec<_> = stored(client, bucket).await?.iter().map(Rule::read).collect();
+    if rules.is_empty() {
+        return Ok(rules);
+    }
+    match client.targets(None).await {
+        Ok(mut list) => {
+            // An ARN need not name its account, so the delivery tells namesakes apart.
+            list.targets.retain(|target| {
+                target.kind == MISSING && target.deliveries.iter().any(|it| it.bucket == bucket && !it.ending)
+            });
+            for rule in &mut rules {
+                let arn = TargetArn::parse(&rule.arn).ok();
+                rule.target_missing =
+                    arn.map(|arn| list.targets.iter().any(|target| target.name == arn.name));
+            }
+        }
+        Err(error) if error.is("AccessDenied") => {}
+        Err(error) => note(&format!("esker: warning: missing targets are not marked: {error}")),
+    }
+    Ok(rules)
 }
 
 fn put(bucket: &str, kept: &[Element], added: Option<&Rule>) -> Request {
@@ -238,9 +299,10 @@ fn copy(w: &mut Writer, elements: &[Element]) {
 
 pub(super) fn describe(rules: &[Rule]) -> String {
     let mut rows = table(&["ID", "TARGET", "PREFIX", "SUFFIX", "EVENTS"]);
-    for Rule { id, arn, events, prefix, suffix } in rules {
+    for Rule { id, arn, events, prefix, suffix, target_missing } in rules {
+        let target = format!("{arn}{}", if *target_missing == Some(true) { " (missing)" } else { "" });
         let events = Vec::from_iter(events.iter().map(String::as_str)).join(",");
-        rows.add_row([id, arn, prefix, suffix, &events].map(|cell| printable(cell).into_owned()));
+        rows.add_row([id, &target, prefix, suffix, &events].map(|cell| printable(cell).into_owned()));
     }
     if rules.is_empty() { "no rules".to_owned() } else { rows.trim_fmt() }
 }
