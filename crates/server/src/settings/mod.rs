@@ -17,6 +17,7 @@ mod oidc;
 mod pages;
 mod requests;
 mod secrets;
+mod sign_on;
 mod signatures;
 mod source;
 mod tls;
@@ -153,6 +154,7 @@ impl Settings {
         let mut remarks = secrets::remarks(&given, file.map(|path| (path, &from_file)));
         let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
         remarks.extend(names::misspelt_variables(variables));
+        remarks.extend(sign_on::remarks(&given));
         let settings = given.complete()?;
         data_dirs::check_state_dir(&settings.node)?;
         if let Some(endpoint) = &settings.node.cluster.endpoint {

@@ -9,22 +9,6 @@ use std::path::PathBuf;
 
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
-/// Refuses a URL that no token can have as its issuer.
-pub(super) fn check_issuer(url: &str) -> Result<(), String> {
-    if let Some(odd) = url.chars().find(|c| !c.is_ascii_graphic() || "?#\"".contains(*c)) {
-        return Err(format!("{url:?} contains {odd:?}; give the URL exactly as tokens have it in iss"));
-    }
-    if url.strip_prefix("https://").is_none_or(|rest| rest.is_empty() || rest.starts_with('/')) {
-        return Err("must begin with https:// and a host".to_owned());
-    }
-    match url.trim_end_matches('/').strip_suffix("/.well-known/openid-configuration") {
-        Some(issuer) => {
-            Err(format!("names the discovery document; give the issuer that it states, such as {issuer}"))
-        }
-        None => Ok(()),
-    }
-}
-
 /// Reads the files once, so that a mistake shows at the start and not at the first sign-in.
 pub(super) fn private_issuer(
     url: Option<String>,
@@ -37,9 +21,9 @@ pub(super) fn private_issuer(
             return Err(invalid("oidc_issuer", "missing, but oidc_ca_file or oidc_token_file is given"));
         }
         (Some(_), false) => return Err(invalid("oidc_issuer", "needs oidc_ca_file or oidc_token_file")),
-        (Some(url), true) => url,
+        (Some(url), true) if url.starts_with("https://") => url,
+        (Some(_), true) => return Err(invalid("oidc_issuer", "must begin with https://")),
     };
-    check_issuer(&url).map_err(|why| invalid("oidc_issuer", why))?;
     if let Some(file) = &ca_file {
         ClientTls::trusting(Some(file), &OsDisk).map_err(|error| invalid("oidc_ca_file", error))?;
     }

@@ -1,6 +1,5 @@
 //! The settings of the web console.
 
-use super::oidc::check_issuer;
 use super::signatures::Switch;
 use super::{SettingsError, SettingsSource, invalid};
 use esker_client::text_file;
@@ -51,12 +50,10 @@ fn single_sign_on(given: &SettingsSource) -> Result<Option<SingleSignOn>, Settin
             Err(invalid("sso_issuer", "missing, but other sso settings are given"))
         };
     };
-    check_issuer(&issuer).map_err(|why| invalid("sso_issuer", why))?;
+    if !issuer.starts_with("https://") {
+        return Err(invalid("sso_issuer", "must begin with https://"));
+    }
     let client_id = client_id.ok_or_else(|| invalid("sso_client_id", "missing, but sso_issuer is given"))?;
-    check_name("sso_client_id", &client_id)?;
-    roles.iter().try_for_each(|role| check_name("sso_role", role))?;
-    // Spaces only separate scopes.
-    scopes.iter().try_for_each(|scope| check_name("sso_scope", scope.trim_matches(' ')))?;
     if roles.is_empty() || roles.iter().any(|role| role.contains([':', '/', ' '])) {
         return Err(invalid(
             "sso_role",
@@ -70,49 +67,4 @@ fn single_sign_on(given: &SettingsSource) -> Result<Option<SingleSignOn>, Settin
     };
     let client_secret = given.sso_secret_file.as_ref().map(read).transpose()?;
     Ok(Some(SingleSignOn { issuer, client_id, client_secret, roles, scopes, reads_user_info }))
-}
-
-/// Refuses what pasting and files of variables leave around a name.
-fn check_name(setting: &'static str, name: &str) -> Result<(), SettingsError> {
-    let is_stray = |c: char| c.is_whitespace() || "\"'\u{200b}\u{feff}".contains(c);
-    if name.trim_matches(is_stray) != name {
-        return Err(invalid(
-            setting,
-            format!("{name:?} begins or ends with white space or a quote; remove it"),
-        ));
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn slips_in_sign_on_settings_are_named() {
-        let url = "https://id.test/realm/";
-        let discovery = "https://id.test/.well-known/openid-configuration";
-        for (issuer, client, role, scope, expected) in [
-            (url, "my console", "staff", " groups roles", "accepted"),
-            ("https://id.test ", "esker", "staff", "", "contains ' '"),
-            ("https://id.test?p=1", "esker", "staff", "", "contains '?'"),
-            ("https://", "esker", "staff", "", "and a host"),
-            (discovery, "esker", "staff", "", "such as https://id.test"),
-            (url, "esker ", "staff", "", "sso_client_id: \"esker \""),
-            (url, "'esker'", "staff", "", "sso_client_id"),
-            (url, "esker", "staff\r", "", "sso_role"),
-            (url, "esker", "staff", "groups\u{a0}", "sso_scope"),
-        ] {
-            let given = SettingsSource {
-                sso_issuer: Some(issuer.into()),
-                sso_client_id: Some(client.into()),
-                sso_role: vec![role.into()],
-                sso_scope: vec![scope.into()],
-                ..SettingsSource::default()
-            };
-            let outcome =
-                single_sign_on(&given).map_or_else(|error| error.to_string(), |_| "accepted".into());
-            assert!(outcome.contains(expected), "{expected}: {outcome}");
-        }
-    }
 }
