@@ -339,6 +339,10 @@ pub(crate) fn details(job: &Job) -> String {
             let _ = writeln!(text, "      {}", printable(item));
         }
     }
+    let unnamed = job.failed.saturating_sub(job.failures.iter().map(|failure| failure.count).sum());
+    if job.is_replication() && unnamed > 0 {
+        let _ = writeln!(text, "    and {unnamed} earlier; the server's log names all");
+    }
     text
 }
 
@@ -389,6 +393,16 @@ mod tests {
         ] {
             assert!(!is_routine(&job), "{job:?}");
         }
+    }
+
+    #[test]
+    fn the_failures_of_a_replication_add_up() {
+        use esker_client::api::jobs::{JobFailure, REPLICATION};
+        let shown = |failed| {
+            let failures = vec![JobFailure { reason: "refused".to_owned(), count: 5, items: Vec::new() }];
+            details(&Job { kind: REPLICATION.to_owned(), failed, failures, ..Job::default() })
+        };
+        assert!(shown(14).contains("and 9 earlier") && !shown(5).contains("earlier"));
     }
 
     #[test]
