@@ -3,13 +3,16 @@
 use crate::feed::{bucket_policy, put, world};
 use crate::sqs;
 use crate::support::people::{account, call, put_document, user};
-use crate::support::{Keys, Reply, World};
+use crate::support::{Keys, Reply, World, ask_until};
+use crate::targets::{add, closed_port};
 use esker_gateway::Settings;
-use esker_index::command::TargetChange;
-use esker_index::records::QueueAttributes;
+use esker_index::command::{ChangeDelivery, DeliveryChange, TargetChange, TrimFeed};
+use esker_index::records::{QueueAttributes, ReaderRecord};
+use esker_objects::route::BucketRef;
 use esker_s3::auth::Service;
-use esker_types::FormatLevel;
+use esker_types::{BucketName, FormatLevel};
 use serde_json::{Value, json};
+use std::time::Duration;
 
 const TARGET: &str = "/bucket?notification=";
 const SKIP: &str = "x-amz-skip-destination-validation";
@@ -263,6 +266,54 @@ async fn no_reading_of_a_filter_leaves_its_authors_folder() {
         set(&world, &anna, &hers, true).await.expect(200);
         set(&world, &Keys::root(), &(hers + &rule("root", &arn("other"), "")), true).await.expect(200);
         assert_eq!(selected(&world, &[foreign, own]).await, [own]);
+    }
+}
+
+async fn change_delivery(world: &World, name: &str, change: DeliveryChange) {
+    let command = |bucket| {
+        ChangeDelivery { bucket, target: format!("{}:{name}", account()), change: change.clone() }.into()
+    };
+    world.objects.command(&BucketRef::by_name(&BucketName::parse("bucket").unwrap()), command).await.unwrap();
+}
+
+/// Pauses a delivery, and leaves an event unread for too long.
+async fn expire_backlog(world: &World, name: &str) {
+    change_delivery(world, name, DeliveryChange::Pause).await;
+    put(world, "unread").await;
+    world.clock.advance(Duration::from_secs(u64::from(ReaderRecord::LAG_SECONDS_DEFAULT) + 60));
+    let trim = |bucket| TrimFeed { bucket, keep_seconds: 0 }.into();
+    world.objects.command(&BucketRef::by_name(&BucketName::parse("bucket").unwrap()), trim).await.unwrap();
+}
+
+// changes 7
+#[tokio::test]
+async fn a_rule_that_depends_on_its_authors_permissions_is_not_kept_while_its_backlog_is_expired() {
+    let (root, (_port, address)) = (Keys::root(), closed_port());
+    for (name, prefix, is_kept) in
+        [("jobs", "day%3D", false), ("jobs", "a*/", false), ("hook", "a/", false), ("jobs", "a/", true)]
+    {
+        let world = with_queues().await;
+        add(&world, "hook", json!({ "url": format!("http://{address}"), "format": "minio" }))
+            .await
+            .expect(200);
+        let old = rule("old", &arn(name), prefix);
+        set(&world, &root, &old, true).await.expect(200);
+        expire_backlog(&world, name).await;
+        let reply = set(&world, &root, &(old.clone() + &rule("more", &arn("other"), "")), true).await;
+        if is_kept {
+            reply.expect(200);
+            continue;
+        }
+        assert_eq!(reply.error(), (409, "OperationAborted"), "{name} {prefix}");
+        assert!(reply.text().contains(&format!("{} has expired", arn(name))), "{}", reply.text());
+        assert_eq!(stored(&world).await, old);
+
+        // Both remedies that the message names.
+        let renamed = rule("new", &arn(name), prefix);
+        set(&world, &root, &renamed, true).await.expect(200);
+        set(&world, &root, &renamed, true).await.expect(409);
+        change_delivery(&world, name, DeliveryChange::Resume).await;
+        ask_until(|| set(&world, &root, &renamed, true), |reply| reply.status != 409).await.expect(200);
     }
 }
 

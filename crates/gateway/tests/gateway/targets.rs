@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 
 /// A loopback port that refuses connections as long as the socket lives, and its address.
-fn closed_port() -> (TcpSocket, String) {
+pub fn closed_port() -> (TcpSocket, String) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let address = socket.local_addr().unwrap().to_string();
@@ -20,7 +20,7 @@ async fn post(world: &World, query: &str) -> Reply {
     world.request("POST", &format!("/_esker/Targets?action={query}")).send().await
 }
 
-async fn add(world: &World, name: &str, body: Value) -> Reply {
+pub async fn add(world: &World, name: &str, body: Value) -> Reply {
     world
         .request("POST", &format!("/_esker/Targets?action=add&name={name}"))
         .body(body.to_string())
