@@ -107,6 +107,7 @@ const REQUIRED: &[&str] = &[
     "confirmation lost",
     "target down",
     "target told of a gap",
+    "metadata arrived in MinIO's format",
     "current object replicated",
     "replica landed late",
     "bucket mirrored",
@@ -132,6 +133,7 @@ const RARE: &[&str] = &[
     "write after an import undone",
     "target down",
     "target told of a gap",
+    "metadata arrived in MinIO's format",
     // The seeds of a short sweep have one group.
     "group opened",
     "reserved group opened",

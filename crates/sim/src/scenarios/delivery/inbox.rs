@@ -1,8 +1,9 @@
 //! The messages that reached a target, and what must hold for them (changes 10).
 
-use esker_index::records::{ChangeRecord, Event};
+use super::format::{Format, shown_value};
+use esker_index::records::ChangeRecord;
 use esker_s3::times::format_iso8601;
-use esker_types::{Sequence, VersionId};
+use esker_types::Sequence;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -14,6 +15,7 @@ pub(super) struct Inbox(pub(super) BTreeMap<u64, Value>);
 /// What a target should have got from one bucket.
 pub(super) struct Expected<'a> {
     pub(super) bucket: &'a str,
+    pub(super) format: Format,
     /// The families of events that its rule selects.
     pub(super) families: &'a [&'a str],
     /// The bucket's sequence was in this range when the rule was put.
@@ -31,24 +33,33 @@ pub(super) struct Found {
     pub(super) events: usize,
     pub(super) repeats: usize,
     pub(super) has_gap: bool,
+    pub(super) has_metadata: bool,
 }
 
 impl Inbox {
     /// No event is invented. After the last gap that the target was told of, none is lost, and each key's events first arrived in order.
     pub(super) fn compare(&self, expected: &Expected<'_>) -> Result<Found, String> {
-        let Expected { bucket, put_at, changes, was_disk_full, .. } = expected;
-        let gaps = self.0.values().filter(|it| it["Event"] == "esker:Gap" && it["Bucket"] == *bucket);
-        let last_gap = gaps.filter_map(|it| it["Time"].as_str()).max();
+        let Expected { bucket, format, put_at, changes, was_disk_full, .. } = expected;
+        if *format == Format::Minio
+            && let Some(odd) =
+                self.0.values().find(|it| it["EventName"].as_str().is_none_or(|name| name == "s3:TestEvent"))
+        {
+            return Err(format!("no consumer of MinIO's events expects {odd}"));
+        }
+        let last_gap = self.0.values().filter_map(|it| format.gap(it, bucket)).max();
         let has_gap = last_gap.is_some();
-        let is_promised =
-            |change: &ChangeRecord| last_gap.is_none_or(|gap| format_iso8601(change.date).as_str() > gap);
+        let is_promised = |change: &ChangeRecord| {
+            last_gap.as_deref().is_none_or(|gap| format_iso8601(change.date).as_str() > gap)
+        };
         if has_gap && !was_disk_full {
             return Err("it was told of a gap, although no disk was full".to_owned());
         }
-        let by_date: BTreeMap<_, _> = changes.iter().map(|(at, it)| (sequencer(it), (*at, it))).collect();
+        let by_date: BTreeMap<_, _> =
+            changes.iter().map(|(at, it)| (format.sequencer(it), (*at, it))).collect();
         let (mut seen, mut newest, mut repeats) = (BTreeSet::new(), BTreeMap::new(), 0);
-        let records = self.0.values().map(|message| &message["Records"][0]);
-        for record in records.filter(|record| record["s3"]["bucket"]["name"] == *bucket) {
+        let mut has_metadata = false;
+        let records = self.0.values().map(|message| (message, &message["Records"][0]));
+        for (message, record) in records.filter(|(_, record)| record["s3"]["bucket"]["name"] == *bucket) {
             let object = &record["s3"]["object"];
             let Some((sequence, change)) = object["sequencer"].as_str().and_then(|it| by_date.get(it)) else {
                 if *was_disk_full {
@@ -56,9 +67,13 @@ impl Inbox {
                 }
                 return Err(format!("the feed has no change for {record}"));
             };
-            if sequence <= put_at.start() || !expected.selects(change) || !describes(record, change) {
-                return Err(format!("{record} arrived for {sequence:?}, which is {change:?}"));
+            if sequence <= put_at.start()
+                || !expected.selects(change)
+                || !format.describes(message, bucket, change)
+            {
+                return Err(format!("{message} arrived for {sequence:?}, which is {change:?}"));
             }
+            has_metadata |= shown_value(object).is_some();
             if !seen.insert(*sequence) {
                 repeats += 1;
             } else if let Some(before) = newest.insert(object["key"].as_str(), *sequence)
@@ -73,25 +88,13 @@ impl Inbox {
             .filter(|(at, change)| *at > put_at.end() && expected.selects(change) && is_promised(change));
         match due.find(|(sequence, _)| !seen.contains(sequence)) {
             Some((sequence, change)) => Err(format!("{sequence:?} never arrived: {change:?}")),
-            None => Ok(Found { events: seen.len(), repeats, has_gap }),
+            None => Ok(Found { events: seen.len(), repeats, has_gap, has_metadata }),
         }
     }
 }
 
 impl Expected<'_> {
     fn selects(&self, change: &ChangeRecord) -> bool {
-        change.name().split_once(':').is_some_and(|(family, _)| self.families.contains(&family))
+        self.format.name(change).split_once(':').is_some_and(|(family, _)| self.families.contains(&family))
     }
-}
-
-fn sequencer(change: &ChangeRecord) -> String {
-    format!("{:016X}", change.date.0)
-}
-
-fn describes(record: &Value, change: &ChangeRecord) -> bool {
-    let Event::Version(version, _) = &change.event else { return false };
-    let (object, id) = (&record["s3"]["object"], &version.id);
-    record["eventName"] == *change.name()
-        && object["key"] == version.key.as_str()
-        && object["versionId"].as_str() == (*id != VersionId::Null).then(|| id.to_string()).as_deref()
 }

@@ -2,6 +2,7 @@
 //!
 //! The deliveries run on the gateways that fail. At the end, what arrived is compared with what the readers of [`feed`] saw.
 
+mod format;
 mod inbox;
 mod replication;
 mod store;
@@ -12,6 +13,7 @@ pub use webhook::Webhook;
 use super::feed::{self, FeedLogs};
 use crate::clients::Session;
 use crate::faults::DISK_FULL;
+use crate::world::deal::card;
 use crate::world::gateway::{Gateway, PAUSE};
 use esker_env::SeededRandom;
 use esker_index::command::{PutNotifications, TargetChange};
@@ -25,6 +27,7 @@ use esker_s3::S3Error;
 use esker_s3::events::Reading;
 use esker_s3::xml::read::notification_configuration;
 use esker_types::{FormatLevel, GroupId, Sequence};
+use format::Format;
 use futures::future::join_all;
 use inbox::{Expected, Inbox};
 use std::collections::BTreeMap;
@@ -49,11 +52,14 @@ const TURN_PAUSE: Duration = Duration::from_millis(500);
 pub struct Deliveries {
     state: Mutex<State>,
     random: SeededRandom,
+    /// Whether the webhook gets MinIO's format, if the level allows that when it is added.
+    prefers_minio: bool,
 }
 
 #[derive(Debug, Default)]
 struct State {
     webhook: Inbox,
+    webhook_format: Format,
     down_until: Duration,
     /// By the numbers that the queue gave them, since a message whose receipt is lost is overtaken.
     queue: Inbox,
@@ -69,7 +75,11 @@ struct State {
 impl Deliveries {
     /// Nothing has arrived yet.
     pub fn new(seed: u64) -> Deliveries {
-        Deliveries { state: Mutex::default(), random: SeededRandom::new(seed) }
+        Deliveries {
+            state: Mutex::default(),
+            random: SeededRandom::new(seed),
+            prefers_minio: card(seed, "event format") < 5,
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -107,7 +117,7 @@ impl Deliveries {
             self.state().ended.entry(bucket).or_insert(last);
             let readers = session.objects.feed(&session.bucket).await?.map(|feed| feed.readers);
             if let Some(reader) = readers.into_iter().flatten().find(feed::is_of_target) {
-                put_rules(session, &[]).await?;
+                put_rules(session, &[], Format::S3).await?;
                 left = Some(format!("events of {bucket} for {reader:?}"));
             }
         }
@@ -125,14 +135,27 @@ impl Deliveries {
         let was_disk_full = oracle.counts().contains_key(DISK_FULL);
         for (bucket, put_at) in &state.configured {
             let (changes, last) = (&feeds.changes(bucket), state.ended[bucket]);
-            let inboxes = [(&state.queue, "all events queued"), (&state.webhook, "all events delivered")];
-            for ((name, families), (inbox, complete)) in RULES.into_iter().zip(inboxes) {
-                let expected =
-                    Expected { bucket, families, put_at: put_at.clone(), last, changes, was_disk_full };
+            let inboxes = [
+                (&state.queue, Format::S3, "all events queued"),
+                (&state.webhook, state.webhook_format, "all events delivered"),
+            ];
+            for ((name, families), (inbox, format, complete)) in RULES.into_iter().zip(inboxes) {
+                let expected = Expected {
+                    bucket,
+                    format,
+                    families,
+                    put_at: put_at.clone(),
+                    last,
+                    changes,
+                    was_disk_full,
+                };
                 let found =
                     inbox.compare(&expected).map_err(|wrong| format!("the {name} of {bucket}: {wrong}"))?;
                 (0..found.events).for_each(|_| oracle.saw("event arrived"));
                 (0..found.repeats).for_each(|_| oracle.saw("event arrived again"));
+                if found.has_metadata {
+                    oracle.saw("metadata arrived in MinIO's format");
+                }
                 if found.has_gap {
                     oracle.saw("target told of a gap");
                 } else if found.events > 0 {
@@ -185,9 +208,10 @@ async fn configure(host: &Gateway, session: &Session, bucket: &'static str) {
         sleep(PAUSE).await;
     }
     let session = &session.in_bucket(bucket);
-    host.retry(async || add_targets(session).await).await;
+    let format = host.retry(async || add_targets(session, &host.plan.deliveries).await).await;
+    host.plan.deliveries.state().webhook_format = format;
     let before = host.retry(async || sequence(session).await).await;
-    host.retry(async || put_rules(session, &RULES).await).await;
+    host.retry(async || put_rules(session, &RULES, format).await).await;
     let after = host.retry(async || sequence(session).await).await;
     host.plan.deliveries.state().configured.insert(bucket, before..=after);
     replication::configure(host, session).await;
@@ -199,7 +223,8 @@ fn is_at_level_six(session: &Session) -> bool {
     session.objects.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Six
 }
 
-async fn add_targets(session: &Session) -> Result<(), S3Error> {
+/// Returns the webhook's format.
+async fn add_targets(session: &Session, deliveries: &Deliveries) -> Result<Format, S3Error> {
     let objects = &session.objects;
     let attributes = QueueAttributes { visibility_seconds: VISIBILITY_SECONDS, ..QueueAttributes::default() };
     let external = objects.seal_target(webhook::URL.to_owned(), Some(webhook::SECRET), None)?;
@@ -208,16 +233,24 @@ async fn add_targets(session: &Session) -> Result<(), S3Error> {
     {
         if objects.target(&id(session, name)).await?.is_none() {
             let policy = (name == QUEUE && is_at_level_six(session)).then(|| QUEUE_POLICY.to_owned());
-            let options = TargetOptions { policy, ..TargetOptions::default() };
+            let has_minio_format = name == WEBHOOK && deliveries.prefers_minio && is_at_level_six(session);
+            let options = TargetOptions { policy, has_minio_format, ..TargetOptions::default() };
             objects.change_target_with(&id(session, name), change, options).await?;
         }
     }
-    Ok(())
+    // An earlier attempt may have added it, at a lower level.
+    let is_minio = deliveries.prefers_minio
+        && objects.target(&id(session, WEBHOOK)).await?.is_some_and(|it| it.has_minio_format());
+    Ok(if is_minio { Format::Minio } else { Format::S3 })
 }
 
-async fn put_rules(session: &Session, rules: &[(&str, &[&str])]) -> Result<(), S3Error> {
-    let scope = is_at_level_six(session)
-        .then(|| RuleScope { readings: Reading::ALL.to_vec(), ..RuleScope::default() });
+async fn put_rules(session: &Session, rules: &[(&str, &[&str])], webhook: Format) -> Result<(), S3Error> {
+    let is_minio = webhook == Format::Minio;
+    let scope = is_at_level_six(session).then(|| RuleScope {
+        readings: Reading::ALL.to_vec(),
+        shows_metadata: is_minio,
+        ..RuleScope::default()
+    });
     // It selects every key, but only together with its scope.
     let wildcard =
         "<Filter><S3Key><FilterRule><Name>prefix</Name><Value>?</Value></FilterRule></S3Key></Filter>";
@@ -237,6 +270,9 @@ async fn put_rules(session: &Session, rules: &[(&str, &[&str])]) -> Result<(), S
     let subscription = |rule: &(&str, &[&str])| {
         let mut subscription = Subscription::default();
         subscription.push(parse(&[*rule]).rules.remove(0), scope.clone());
+        if is_minio && rule.0 == WEBHOOK {
+            subscription.use_minio_events();
+        }
         subscription.encode()
     };
     let put = |bucket| PutNotifications {

@@ -1,6 +1,7 @@
 //! An external target that is slow, refuses messages, loses confirmations and is down for a while, until clients stop.
 
 use super::Deliveries;
+use super::format::MESSAGE_ID;
 use super::store::LATE_MAX;
 use crate::oracle::Oracle;
 use crate::scenarios::mirror::link::{self, Link};
@@ -97,7 +98,8 @@ impl Sink for Webhook {
             }
             return self.fail("event refused");
         }
-        let body = serde_json::from_slice(&message.body).expect("a message is JSON");
+        let mut body: serde_json::Value = serde_json::from_slice(&message.body).expect("a message is JSON");
+        body[MESSAGE_ID] = message.id.as_str().into();
         {
             let inbox = &mut self.deliveries.state().webhook.0;
             inbox.insert(inbox.len() as u64, body);
