@@ -68,7 +68,7 @@ fn settings_are_checked_without_a_start() {
     let valid = check("garbage_grace = '2h'\nroot_access_key = 'admin'\nroot_secret_key = 'change-me'\n");
     assert_eq!((valid.code, valid.stdout.trim()), (Some(0), "The settings are valid"), "{valid:?}");
     assert!(valid.stderr.contains("did you mean ESKER_REGION?"), "{}", valid.stderr);
-    let wrong = check("garbage_grace = '2 hours'\n").failure();
+    let wrong = check("garbage_grace = '2 huors'\n").failure();
     assert!(wrong.contains("garbage_grace") && wrong.contains("5m"), "{wrong}");
     assert!(!Path::new(data).exists(), "nothing was started");
 }
