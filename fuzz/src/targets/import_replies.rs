@@ -62,6 +62,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
             &object(&multipart),
             &attachments,
             &xml("GetObjectAttributesResponse", parts),
+            &xml("ListObjectAnnotationsOutput", "<Annotations><AnnotationEntry/></Annotations>"),
         ],
         &[
             "SeaweedFS",
