@@ -1,5 +1,7 @@
 """Keys, headers and settings with which a replication could stall or damage a MinIO (changes 29, 31). Esker has a key ring."""
 
+import base64
+import hashlib
 import io
 import json
 import tarfile
@@ -68,6 +70,27 @@ def a_scan_keeps_a_folder_rather_than_its_namesake(far: Store, role: str) -> Non
     assert completed(far, "pairs") == {f"{number}/below" for number in range(10)}
 
 
+def a_folder_counts_only_if_some_of_it_is_sent(far: Store, role: str) -> None:
+    for store in [esker, far]:
+        store.create("tagged")
+    red = {"x-amz-tagging": "team=red"}
+    for key in ["blue", "long", "long/z", "private", "untagged"]:
+        esker.put("tagged", key, key, red)
+    esker.put("tagged", "blue/b", "x", {"x-amz-tagging": "team=blue"})
+    esker.put("tagged", "untagged/b", "x")
+    # These fill the first page of their folder.
+    for number in range(250):
+        esker.put("tagged", f"long/{number}", "")
+    secret = bytes(32)
+    customer = {"algorithm": "AES256", "key": base64.b64encode(secret).decode(), "key-md5": base64.b64encode(hashlib.md5(secret).digest()).decode()}
+    sse_c = {f"{ENCRYPTION}-customer-{name}": value for name, value in customer.items()}
+    esker.put("tagged", "private/b", "x", red | sse_c | {"x-forwarded-proto": "https"})
+    put_rules("tagged", role, rule("tagged", "<Tag><Key>team</Key><Value>red</Value></Tag>", "Disabled", EXISTING))
+    settle("tagged")
+    listed = far.ok("GET", "/tagged").texts("Key")
+    assert set(listed) == {"blue", "long/z", "private", "untagged"}, listed
+
+
 def copies_take_the_default_key(far: Store, role: str, bucket: str) -> None:
     for store in [esker, far]:
         store.create(bucket)
@@ -104,6 +127,7 @@ with minio() as started:
     root = add_target("root", started)
     no_key_harms_another(started, root)
     a_scan_keeps_a_folder_rather_than_its_namesake(started, root)
+    a_folder_counts_only_if_some_of_it_is_sent(started, root)
     copies_take_the_default_key(started, root, "kms")
     copies_take_the_default_key(started, add_target("writer", limited_user(started)), "limited")
 print("ok")

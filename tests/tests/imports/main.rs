@@ -42,6 +42,8 @@ fn seaweedfs_is_imported_with_its_history() {
 #[test]
 fn no_key_stalls_or_damages_a_replication_to_minio() {
     let options = Options::default().env("ESKER_KEY_RING", &format!("first = {}\n", base64(&bytes(1, 32))));
+    // The script poses as a proxy with TLS, which SSE-C needs.
+    let options = options.args(&["--trusted-proxies", "127.0.0.1", "--sse-c", "allow"]);
     script_passes(&Server::start_with(options), "replication_minio.py", &[]);
 }
 

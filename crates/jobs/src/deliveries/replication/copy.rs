@@ -42,6 +42,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 const RETENTION_MARGIN_MILLIS: u64 = 60_000;
 /// A destination refuses signed requests if its clock differs by more than this.
 const SKEW_SECONDS_MAX: u64 = 15 * 60;
+/// Bounds the search of a folder for an object that is sent.
+const FOLDER_PAGES_MAX: usize = 40;
 const MAY_BE_NEWER: &str = "This version was restored from a backup, and the destination has another object that may be \
                             newer. Copy that back, or write the key again to replace it.";
 const ENDED_BY_JUMP: &str = "Its retention was not sent, because it has ended only by an unconfirmed jump of the clock. \
@@ -197,29 +199,58 @@ impl Copier {
                 Err(Fault::Leave(MAY_BE_NEWER.to_owned()))
             }
             (None, Some(_)) => self.delete(key).await,
-            (Some(_), None) if matches!(work, Work::Compare(_)) && self.would_hide_folder(key).await? => Err(
-                Fault::Leave("Rename this key: with it, MinIO would not list the keys below it.".to_owned()),
-            ),
+            (Some(_), None)
+                if matches!(work, Work::Compare(_)) && self.would_hide_folder(allowed, key).await? =>
+            {
+                Err(Fault::Leave(
+                    "Rename this key: with it, MinIO would not list the keys below it.".to_owned(),
+                ))
+            }
             (Some(_), _) => self.put(allowed, version).await,
         }
     }
 
     /// A scan reaches `a` before all of `a/`, whichever is older. One object is the smaller loss.
-    async fn would_hide_folder(&self, key: &ObjectKey) -> Result<bool, Fault> {
+    async fn would_hide_folder(&self, allowed: &Allowed<'_>, key: &ObjectKey) -> Result<bool, Fault> {
         if !self.destination.is_minio() || key.as_str().ends_with('/') {
             return Ok(false);
         }
-        let (id, folder) = (&self.job.id, format!("{}/", key.as_str()));
+        let folder = format!("{}/", key.as_str());
+        Ok(self.may_send_below(allowed, &folder).await?
+            && !self.destination.has_versions(key.as_str()).await?)
+    }
+
+    /// Whether a folder has an object that a scan sends, or is too large to tell.
+    async fn may_send_below(&self, allowed: &Allowed<'_>, folder: &str) -> Result<bool, Fault> {
+        let id = &self.job.id;
         let walk =
-            Walk { route: Route { group: id.group, bucket: id.bucket }, prefix: &folder, limit: SCAN_PAGE };
-        let (entries, _) =
-            walk.versions(&self.objects, &Position::start(id.name.as_str(), List::Versions)).await?;
-        let has_objects = entries.iter().filter(|it| it.latest && it.key.as_str() != folder).any(|it| {
-            let object = it.record.object();
-            let version = Candidate { key: it.key.as_str(), sequence: it.sequence, tags: None, object };
-            object.is_some() && self.job.rules.rule(self.job.destination(), version).is_some()
-        });
-        Ok(has_objects && !self.destination.has_versions(key.as_str()).await?)
+            Walk { route: Route { group: id.group, bucket: id.bucket }, prefix: folder, limit: SCAN_PAGE };
+        let mut at = Position::start(id.name.as_str(), List::Versions);
+        for _ in 0..FOLDER_PAGES_MAX {
+            let (entries, next) = walk.versions(&self.objects, &at).await?;
+            for entry in &entries {
+                if entry.latest && entry.key.as_str() != folder && self.sends_object(allowed, entry).await? {
+                    return Ok(true);
+                }
+            }
+            let Some(next) = next else { return Ok(false) };
+            // The last key's older versions don't count.
+            at = entries.last().map_or(next, |last| at.after_key(last.key.as_str()));
+        }
+        Ok(true)
+    }
+
+    async fn sends_object(&self, allowed: &Allowed<'_>, entry: &VersionEntry) -> Result<bool, Fault> {
+        let Some(object) = entry.record.object().filter(|object| !has_customer_key(object)) else {
+            return Ok(false);
+        };
+        let mut tags = Vec::new();
+        if object.tags > 0 && self.job.rules.asks_for_tags() {
+            let answer =
+                self.objects.attached(&allowed.bucket()?.bound, &entry.key, Some(&entry.record.id)).await?;
+            tags = answer.map(|(_, answer)| answer.tags).unwrap_or_default();
+        }
+        Ok(self.rule(&entry.key, entry.sequence, &tags, Some(object)).is_some())
     }
 
     /// Whether a reply to HEAD shows this object. With SSE-KMS there, or after an import here, equal bytes can have another ETag.
@@ -441,10 +472,14 @@ async fn find_readable(
     let (bucket, version) = (&allowed.bucket()?.bound, Some(entry.record.id.clone()));
     let wanted = Wanted { bucket, key: &entry.key, version, detail: Detail::Manifest };
     let Found::Object(object) = allowed.find(wanted).await? else { return Ok(None) };
-    if object.record.envelope.as_ref().is_some_and(|envelope| envelope.ring_key().is_none()) {
+    if has_customer_key(&object.record) {
         return Err(Fault::Leave("Only its client has the key of an object with SSE-C.".to_owned()));
     }
     Ok(Some(object))
+}
+
+fn has_customer_key(object: &ObjectRecord) -> bool {
+    object.envelope.as_ref().is_some_and(|envelope| envelope.ring_key().is_none())
 }
 
 fn outlasts(retention: Retention, time: Timestamp) -> bool {
