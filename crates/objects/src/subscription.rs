@@ -66,16 +66,15 @@ impl Subscription {
     /// Gives each rule that `stored` has too the scope that it has there.
     pub fn keep_scopes_of(&mut self, stored: &Subscription) {
         for (rule, scope) in self.configuration.rules.iter().zip(&mut self.scopes) {
-            // Scopes change a rule's filter, but not the texts that it was made from.
-            let is_same = |other: &NotificationRule| {
-                let mut other = other.clone();
-                other.filter.clone_from(&rule.filter);
-                other == *rule
+            let Some(number) = stored.configuration.rules.iter().position(|it| it.id == rule.id) else {
+                continue;
             };
-            if let Some(number) =
-                stored.configuration.rules.iter().position(|it| it.id == rule.id && is_same(it))
-            {
-                let old = stored.scopes.get(number);
+            let (old, mut rule) = (stored.scopes.get(number), rule.clone());
+            // Decoding has done the same to the stored rule.
+            if old.is_some_and(|old| old.has_minio_events) {
+                rule.filter.include_minio_events();
+            }
+            if is_same_rule(&rule, &stored.configuration.rules[number]) {
                 scope.readings = old.map_or_else(|| vec![Reading::Literal], |old| old.readings.clone());
                 scope.shows_metadata = old.is_some_and(|old| old.shows_metadata);
             }
@@ -120,6 +119,19 @@ impl Subscription {
         }
         Some(Subscription { configuration, scopes })
     }
+}
+
+/// Whether two rules of a bucket have the same id, target, events, prefix and suffix. Clients reorder and respell what they write back.
+pub fn is_same_rule(one: &NotificationRule, other: &NotificationRule) -> bool {
+    let without_readings = |rule: &NotificationRule| {
+        let mut filter = rule.filter.clone();
+        filter.keys = filter.keys.read_as(&[], &[]).unwrap_or(filter.keys);
+        filter
+    };
+    // All targets of a bucket belong to its account, so the name identifies one.
+    one.id == other.id
+        && one.target.name == other.target.name
+        && without_readings(one) == without_readings(other)
 }
 
 impl Objects {

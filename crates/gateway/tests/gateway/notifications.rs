@@ -39,6 +39,13 @@ fn rule(id: &str, arn: &str, prefix: &str) -> String {
     )
 }
 
+/// The same rule for `jobs`, as another client may write it back.
+fn respelled(rule: &str) -> String {
+    rule.replace(&arn("jobs"), "arn:minio:sqs::jobs:webhook")
+        .replace("<Event>", "<Event>s3:ObjectCreated:Put</Event><Event>")
+        .replace("<S3Key>", "<S3Key><FilterRule><Name>suffix</Name><Value></Value></FilterRule>")
+}
+
 fn document(rules: &str) -> String {
     format!("<NotificationConfiguration>{rules}</NotificationConfiguration>")
 }
@@ -264,8 +271,10 @@ async fn no_reading_of_a_filter_leaves_its_authors_folder() {
         set(&world, &anna, &rule("a", &arn("jobs"), "a?/"), true).await.expect(403);
         let hers = rule(own, &arn("jobs"), prefix);
         set(&world, &anna, &hers, true).await.expect(200);
-        set(&world, &Keys::root(), &(hers + &rule("root", &arn("other"), "")), true).await.expect(200);
-        assert_eq!(selected(&world, &[foreign, own]).await, [own]);
+        for back in [hers.clone(), respelled(&hers)] {
+            set(&world, &Keys::root(), &(back + &rule("root", &arn("other"), "")), true).await.expect(200);
+            assert_eq!(selected(&world, &[foreign, own]).await, [own]);
+        }
     }
 }
 
@@ -299,21 +308,25 @@ async fn a_rule_that_depends_on_its_authors_permissions_is_not_kept_while_its_ba
         let old = rule("old", &arn(name), prefix);
         set(&world, &root, &old, true).await.expect(200);
         expire_backlog(&world, name).await;
-        let reply = set(&world, &root, &(old.clone() + &rule("more", &arn("other"), "")), true).await;
+        set(&world, &root, &old, true).await.expect(200);
+        let more = rule("more", &arn("other"), "");
+        let reply = set(&world, &root, &(respelled(&old) + &more), true).await;
         if is_kept {
             reply.expect(200);
             continue;
         }
         assert_eq!(reply.error(), (409, "OperationAborted"), "{name} {prefix}");
-        assert!(reply.text().contains(&format!("{} has expired", arn(name))), "{}", reply.text());
+        assert!(reply.text().contains(&respelled(&format!("{} has expired", arn(name)))), "{}", reply.text());
         assert_eq!(stored(&world).await, old);
 
         // Both remedies that the message names.
         let renamed = rule("new", &arn(name), prefix);
         set(&world, &root, &renamed, true).await.expect(200);
-        set(&world, &root, &renamed, true).await.expect(409);
+        set(&world, &root, &renamed, true).await.expect(200);
+        let extended = renamed + &more;
+        set(&world, &root, &extended, true).await.expect(409);
         change_delivery(&world, name, DeliveryChange::Resume).await;
-        ask_until(|| set(&world, &root, &renamed, true), |reply| reply.status != 409).await.expect(200);
+        ask_until(|| set(&world, &root, &extended, true), |reply| reply.status != 409).await.expect(200);
     }
 }
 

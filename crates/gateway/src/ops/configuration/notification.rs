@@ -7,7 +7,7 @@ use esker_index::command::PutNotifications;
 use esker_index::records::{TargetKind, TargetRecord};
 use esker_objects::bucket_settings::BucketSetting as _;
 use esker_objects::route::BucketRef;
-use esker_objects::subscription::Subscription;
+use esker_objects::subscription::{Subscription, is_same_rule};
 use esker_objects::targets::target_id;
 use esker_s3::events::Reading;
 use esker_s3::notification::{NotificationConfiguration, NotificationRule, TargetArn};
@@ -64,10 +64,14 @@ pub(super) async fn put(
         targets: Vec::new(),
         sends_test: !skips_validation,
     };
+    let mut knows_scopes = true;
     for (id, (arn, mut rules)) in targets {
         let target = cx.core.target(&id).await?;
-        if has_scopes(cx)? {
-            keep_scopes(cx, &mut rules, &old, (&id, target.as_ref())).await?;
+        if has_scopes(cx)? && !keep_scopes(cx, &mut rules, &old, (&id, target.as_ref())).await? {
+            if configuration != old {
+                return Err(expired(arn));
+            }
+            knows_scopes = false;
         }
         match target {
             None if !skips_validation => {
@@ -93,7 +97,10 @@ pub(super) async fn put(
         }
         command.targets.push((id, rules.encode()));
     }
-    cx.core.command(&bucket.bound, |_| command.clone().into()).await?;
+    // Otherwise these very rules are stored already, with the scopes that they must keep.
+    if knows_scopes {
+        cx.core.command(&bucket.bound, |_| command.clone().into()).await?;
+    }
     Ok(empty(StatusCode::OK))
 }
 
@@ -140,24 +147,26 @@ fn by_target<'r>(
     Ok(targets)
 }
 
-/// Clients change one rule by writing all back, which must not lend the others this sender's permissions.
+/// Clients change one rule by writing all back, which must not lend the others this sender's permissions. False if a
+/// scope that matters is unknown.
 async fn keep_scopes(
     cx: OpContext<'_>,
     rules: &mut Subscription,
     old: &NotificationConfiguration,
     (id, target): (&str, Option<&TargetRecord>),
-) -> Result<(), S3Error> {
+) -> Result<bool, S3Error> {
     let stored = cx.core.subscription(cx.route()?.group, cx.allowed.bucket()?.id, id).await?;
     // An expired delivery does not show its scopes. The narrowest will do for a rule that no other would change.
     let mut narrowest = Subscription::default();
-    for (rule, _) in rules.rules().filter(|(rule, _)| stored.is_none() && old.rules.contains(rule)) {
+    let is_old = |rule: &NotificationRule| old.rules.iter().any(|other| is_same_rule(rule, other));
+    for (rule, _) in rules.rules().filter(|(rule, _)| stored.is_none() && is_old(rule)) {
         if is_ambiguous(rule) || target.is_some_and(TargetRecord::has_minio_format) {
-            return Err(expired(&rule.target));
+            return Ok(false);
         }
         narrowest.push(rule.clone(), None);
     }
     rules.keep_scopes_of(&stored.unwrap_or(narrowest));
-    Ok(())
+    Ok(true)
 }
 
 /// Whether a rule's filter has more than its literal reading.
