@@ -110,9 +110,17 @@ def redirects_hold_on_every_way_to_an_object() -> None:
                 assert redirect(path, method=method, **headers) == (301, "/docs/"), (method, path, headers)
     # A download that is resumed must not go on with another page.
     assert (visit("/", range="bytes=9999-").status, visit("/", if_match='"other"').status) == (416, 412)
-    for missing_too in ("/not%20yet?from=404", f"http://{HOST}/not%20yet"):
-        s3.put_object(Bucket="blog", Key="404.html", WebsiteRedirectLocation=missing_too)
-        assert (visit("/nothing").status, visit("/not%20yet").status) == (301, 404)
+    for host, origin, status in [
+        (HOST, "", 404),
+        (HOST, f"http://{HOST}", 404),
+        (HOST, f"https://{HOST.upper()}", 404),
+        ("blog.web.test", "https://blog.web.test:443", 404),
+        ("blog.web.test:80", "http://blog.web.test", 404),
+        ("blog.web.test", "http://blog.web.test:8080", 301),
+        ("blog.web.test", "http://other.web.test", 301),
+    ]:
+        s3.put_object(Bucket="blog", Key="404.html", WebsiteRedirectLocation=f"{origin}/not%20yet?from=404")
+        assert (visit("/nothing", host=host).status, visit("/not%20yet", host=host).status) == (301, status), origin
 
 
 def redirects() -> None:

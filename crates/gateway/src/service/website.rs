@@ -206,10 +206,23 @@ impl Reader<'_> {
 /// Whether a redirect leads to the visited page again. Browsers would remember that loop.
 fn leads_back(moved: &Reply, visit: &Visit<'_>) -> bool {
     let location = String::from_utf8_lossy(moved.headers()[header::LOCATION].as_bytes());
-    let origin = format!("{}://{}", visit.protocol, visit.host);
-    let target = location.strip_prefix(origin.as_str()).unwrap_or(&location);
+    // The scheme is ignored, since a proxy may have ended TLS.
+    let target = match ["http://", "https://", "//"].iter().find_map(|start| location.strip_prefix(start)) {
+        Some(rest) => {
+            let (host, target) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+            if !without_default_port(host).eq_ignore_ascii_case(without_default_port(visit.host)) {
+                return false;
+            }
+            target
+        }
+        None => &*location,
+    };
     let path = target.split(['?', '#']).next().filter(|path| !path.is_empty()).unwrap_or("/");
     path.starts_with('/') && key_of(path).is_ok_and(|key| key == visit.key)
+}
+
+fn without_default_port(host: &str) -> &str {
+    host.strip_suffix(":80").or_else(|| host.strip_suffix(":443")).unwrap_or(host)
 }
 
 /// The redirect that an object stands for, if any.
