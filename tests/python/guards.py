@@ -44,4 +44,12 @@ assert s3.get_bucket_policy(Bucket=BUCKET)["Policy"] == policy_of(named)
 twice = named | {"Effect": "Allow", "Condition": {"StringEquals": {"aws:PrincipalArn": arn}}}
 s3.put_bucket_policy(Bucket=BUCKET, Policy=policy_of(twice))
 anna.put_object(**OBJECT)
+
+# She may not list the bucket, so only the audit log names the wrong owner.
+try:
+    anna.delete_objects(Bucket=BUCKET, Delete={"Objects": [{"Key": "k"}]}, ExpectedBucketOwner="999999999999")
+except anna.exceptions.ClientError as error:
+    assert error.response["Error"]["Code"] == "AccessDenied" and "owner" not in str(error), error
+else:
+    raise AssertionError("a wrong owner was accepted")
 print("ok")

@@ -120,7 +120,12 @@ fn boto3_gets_back_into_an_account_that_locked_itself_out() {
 
 #[test]
 fn boto3_is_held_to_the_conditions_that_guard_buckets_in_s3() {
-    passes_on(&Server::start_with(Options::default().https()), "guards.py");
+    let mut server = Server::start_with(Options::default().https().args(&["--audit-log", "-"]));
+    passes_on(&server, "guards.py");
+    server.sigterm_and_wait();
+    let log = server.logs();
+    let line = log.lines().find(|line| line.contains(r#""operation":"DeleteObjects""#)).expect(&log);
+    assert!(line.contains("x-amz-expected-bucket-owner does not name the bucket's owner"), "{line}");
 }
 
 fn s3fs_handles_files_versions_and_a_partitioned_data_set(server: &Server) {

@@ -44,19 +44,24 @@ impl<'b> WrongOwner<'b> {
 
     /// The refusal of a request that would otherwise be allowed.
     pub(super) fn named(self) -> S3Error {
+        S3Error::message(ErrorCode::AccessDenied, format!("Access Denied: {}.", self.audit()))
+    }
+
+    /// Notes the reason for the audit log, and returns it.
+    fn audit(self) -> String {
         let reason = format!("{} does not name the bucket's owner", self.header);
-        let error = S3Error::message(ErrorCode::AccessDenied, format!("Access Denied: {reason}."));
-        observer::audited(|notes| notes.decision = Some(reason));
-        error
+        observer::audited(|notes| notes.decision = Some(reason.clone()));
+        reason
     }
 
     /// The refusal of a request that its head does not decide. A listing would tell the caller as much.
     pub(super) fn named_if_listable(self, sender: &Sender<'_>) -> S3Error {
         let resource = Resource::Bucket(self.bucket.name.as_str());
         let need = Need::new(Action::ListBucket, resource, Owner::Bucket(self.bucket));
-        match sender.decide(&need, Removes::Never, &|context| context) {
-            Ok(_) => self.named(),
-            Err(_) => ErrorCode::AccessDenied.into(),
+        if sender.decide(&need, Removes::Never, &|context| context).is_ok() {
+            return self.named();
         }
+        self.audit();
+        ErrorCode::AccessDenied.into()
     }
 }
