@@ -21,6 +21,7 @@ pub(super) struct Judge<'a> {
     pub(super) rules: &'a LifecycleConfiguration,
     pub(super) calendar: Calendar,
     pub(super) now: Timestamp,
+    pub(super) is_suspended: bool,
     /// Later versions wait for replication, and are not removed (changes 29).
     pub(super) replicated: Option<Sequence>,
 }
@@ -46,6 +47,8 @@ pub(super) struct Above {
 pub(super) struct Plan {
     removals: Vec<KeyRemovals>,
     expired: Vec<(ObjectKey, Sequence)>,
+    /// Expiries whose marker replaces a null version. A full disk rations the markers of a command only if it has none of these.
+    replaced: Vec<(ObjectKey, Sequence)>,
     /// The versions whose tags counted. A client may yet save one by changing them. Imported keys may share sequences.
     by_tags: BTreeMap<(ObjectKey, Sequence), (VersionId, VersionState)>,
     /// When the first of the others is due.
@@ -70,6 +73,7 @@ impl Judge<'_> {
     pub(super) fn plan(self, plan: &mut Plan, versions: &[Tagged<'_>], above: &mut Above, below: Below) {
         // Newest first, each with how many newer objects have to be kept.
         let mut removals: Vec<(usize, VersionRemoval)> = Vec::new();
+        let mut expired = None;
         for Tagged { entry, tags } in versions {
             let (successor, key) = (above.successor, &entry.key);
             let place = above.pass(entry, below);
@@ -97,7 +101,7 @@ impl Judge<'_> {
             }
             let expected = match (due.action, successor) {
                 (Action::ExpireCurrent, _) => {
-                    plan.expired.push((key.clone(), entry.sequence));
+                    expired = Some((key.clone(), entry.sequence));
                     continue;
                 }
                 (_, None) => Expected::Newest,
@@ -108,6 +112,14 @@ impl Judge<'_> {
             removals.push((kept, VersionRemoval { sequence: entry.sequence, expected }));
         }
         let Some(key) = versions.first().map(|version| &version.entry.key) else { return };
+        // Removals go first.
+        let replaces = self.is_suspended
+            && versions.iter().any(|Tagged { entry, .. }| {
+                entry.record.id == VersionId::Null
+                    && removals.iter().all(|(_, removal)| removal.sequence != entry.sequence)
+            });
+        let batch = if replaces { &mut plan.replaced } else { &mut plan.expired };
+        batch.extend(expired);
         removals.reverse();
         for alike in removals.chunk_by(|(one, _), (other, _)| one == other) {
             let retained = above.kept.iter().take(alike[0].0).rev().copied().collect();
@@ -173,7 +185,7 @@ impl Plan {
             let unchanged = versions.filter_map(|(key, sequence)| seen(key, sequence)).collect();
             commands.push((RemoveVersions { bucket, keys }.into(), unchanged));
         }
-        for objects in self.expired.chunks(most) {
+        for objects in self.expired.chunks(most).chain(self.replaced.chunks(most)) {
             let unchanged = objects.iter().filter_map(|(key, sequence)| seen(key, *sequence)).collect();
             let expire = ExpireObjects { bucket, objects: objects.to_vec(), entropy: entropy() };
             commands.push((expire.into(), unchanged));

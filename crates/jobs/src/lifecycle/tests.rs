@@ -325,8 +325,10 @@ async fn keys_that_share_a_sequence_are_each_guarded_by_their_own_tags() {
     let first = world.versions().await.remove(0);
     let second = VersionEntry { key: target("b").key, ..first.clone() };
     let (rules, now) = (&configuration(&[3]), Timestamp(200 * DAY));
-    let (judge, mut plan) =
-        (plan::Judge { rules, calendar: world.job.calendar, now, replicated: None }, plan::Plan::default());
+    let (judge, mut plan) = (
+        plan::Judge { rules, calendar: world.job.calendar, now, is_suspended: false, replicated: None },
+        plan::Plan::default(),
+    );
     for entry in [&first, &second] {
         let tagged = plan::Tagged { entry, tags: vec![("k".to_owned(), "v".to_owned())] };
         judge.plan(&mut plan, &[tagged], &mut plan::Above::default(), Below::Nothing);
@@ -353,6 +355,25 @@ proptest! {
 async fn versions_on_later_pages_are_removed_when_a_marker_finds_no_room() {
     refuse_a_marker(VersioningState::Enabled).await;
     refuse_a_marker(VersioningState::Suspended).await;
+}
+
+#[tokio::test]
+async fn markers_that_replace_nothing_have_a_command_of_their_own() {
+    let mut world = World::new().await;
+    world.configure(&configuration(&[1])).await;
+    for (state, key) in [(VersioningState::Enabled, "a"), (VersioningState::Suspended, "a/null")] {
+        world.run(PutVersioning { bucket: BUCKET, state, mfa_delete: None }).await;
+        world.put(key, 0).await;
+    }
+    let group = Arc::new(testing::FaultyMetadata::new(world.metadata.clone()));
+    group.queue(testing::Call::Propose, [Some(testing::Fault::Refuse(MetadataError::Full))]);
+    world.job = job(Proposer::new(group, world.clock.clone(), Arc::new(SeededRandom::new(2))));
+    world.clock.jump_to(Timestamp(103 * DAY));
+    world.work().await;
+    let versions = world.versions().await;
+    let left: Vec<_> =
+        versions.iter().map(|entry| (entry.key.as_str(), entry.record.object().is_some())).collect();
+    assert_eq!(left, [("a", true), ("a/null", false)]);
 }
 
 async fn refuse_a_marker(state: VersioningState) {

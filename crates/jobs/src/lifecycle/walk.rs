@@ -152,7 +152,14 @@ impl<'a> Walk<'a> {
     }
 
     fn judge(&self) -> Judge<'a> {
-        Judge { rules: self.rules, calendar: self.job.calendar, now: self.now, replicated: self.replicated }
+        let is_suspended = self.bucket.versioning == VersioningState::Suspended;
+        Judge {
+            is_suspended,
+            rules: self.rules,
+            calendar: self.job.calendar,
+            now: self.now,
+            replicated: self.replicated,
+        }
     }
 
     /// Notes that something is due then.
