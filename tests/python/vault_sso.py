@@ -9,7 +9,6 @@ from urllib.parse import urlencode, urlsplit
 
 import boto3
 import urllib3
-
 from common import policy_of
 from console_client import Client
 from peers import application, other_esker, own_port, serving
