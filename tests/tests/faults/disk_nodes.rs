@@ -208,6 +208,14 @@ fn leading_disk(trial: &Trial) -> usize {
     })
 }
 
+fn index_disk_of(trial: &Trial, data_disk: usize) -> usize {
+    trial.cluster.await_status(0, "an index disk has the blob index", PATIENCE, |status| {
+        let of = |disk| listed(status, &trial.cluster.node(0).disk_address(disk));
+        let has_it = |disk: &usize| of(*disk)["path"] == of(data_disk)["blob_index"];
+        (DISKS + 1..=DISKS + INDEX_DISKS).find(has_it).ok_or_else(|| status.to_string())
+    })
+}
+
 fn restart(trial: &mut Trial) {
     trial.kill(0);
     trial.revive(0);
@@ -228,7 +236,9 @@ fn index_disks_and_data_disks_are_destroyed_and_replaced_between_kills() {
     );
     trial.follow_changes();
     for round in 0..by_length(2, 6) {
-        let (index_disk, data_disk) = (leading_disk(&trial), round % DISKS + 1);
+        let data_disk = round % DISKS + 1;
+        // A replacement may lead without holding any blob index.
+        let index_disk = if round % 2 == 0 { leading_disk(&trial) } else { index_disk_of(&trial, data_disk) };
         let since = trial.now();
         if round % 2 == 0 {
             images[index_disk - 1].shut_down();
