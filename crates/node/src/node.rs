@@ -101,7 +101,8 @@ impl Node {
         };
         if let Some(storage) = &storage {
             let machine = crate::proposals::host_of(&settings.cluster);
-            storage.report_space_pools(space_pools(&*world.disk, &settings.data_dirs, &machine));
+            let pools = space_pools(&*world.disk, &settings.data_dirs, &machine, &settings.space_sharing);
+            storage.report_space_pools(pools);
         }
         let served = storage.clone().map(|storage| world.hooks.storage(storage));
         if let Some(storage) = &served {

@@ -108,17 +108,32 @@ fn a_restore_writes_nothing_while_one_of_its_disks_is_not_mounted() {
     restore().success();
 }
 
-#[test]
-fn only_the_servers_that_share_a_file_system_divide_its_free_space() {
-    let root = scratch_dir();
-    let _own = SmallDisk::of_node(root.path(), 0);
-    let cluster = Cluster::start(Options::nodes(3).data(root.path().to_owned()));
-    cluster.await_status(0, "two nodes share their space", PATIENCE, |status| {
+fn await_sharers(cluster: &Cluster, expected: [u64; 3]) {
+    cluster.await_status(0, &format!("the nodes share space with {expected:?} others"), PATIENCE, |status| {
         let sharers = [0, 1, 2].map(|at| {
             let mut nodes = status.value()["nodes"].as_array()?.iter();
             nodes.find(|it| it["address"] == cluster.node(at).cluster_address())?["disk"]["other_sharers"]
                 .as_u64()
         });
-        if sharers == [0, 1, 1].map(Some) { Ok(()) } else { Err(status.to_string()) }
+        if sharers == expected.map(Some) { Ok(()) } else { Err(status.to_string()) }
     });
+}
+
+#[test]
+fn servers_divide_the_free_space_of_one_file_system_unless_they_declare_otherwise() {
+    let root = scratch_dir();
+    let _own = SmallDisk::of_node(root.path(), 0);
+    let mut cluster = Cluster::start(Options::nodes(3).data(root.path().to_owned()));
+    await_sharers(&cluster, [0, 1, 1]);
+    for (at, sharing, expected) in
+        [(1, "pool:a", [0, 1, 1]), (0, "pool:b", [0, 1, 1]), (2, "none", [0, 0, 0]), (0, "pool:a", [1, 1, 0])]
+    {
+        cluster.node_mut(at).set_env("ESKER_SPACE_SHARING", sharing);
+        cluster.node_mut(at).restart();
+        await_sharers(&cluster, expected);
+    }
+    for mistake in ["None", "a", "pool:", "pool: a"] {
+        let told = run(&mut cluster.node(1).command(&["server", "--space-sharing", mistake])).failure();
+        assert!(told.contains("auto, none or pool:NAME"), "{mistake}: {told}");
+    }
 }

@@ -21,7 +21,9 @@ pub(super) fn assess(status: &mut Status, store: &Store, rebuilding: &Store) {
     );
     if status.disks_needed.is_some() && problem(status).is_none() {
         let sharing = match current_disks(status).any(|disk| disk.other_sharers > 0) {
-            true => ". Nodes on one file system divide its free space, even if each has a quota",
+            true => {
+                ". Nodes on one file system divide its free space; if each has a quota, set --space-sharing none"
+            }
             false => "",
         };
         status.warnings.push(format!("the store is nearly full: {}{sharing}", remedy(status)));

@@ -2,7 +2,7 @@
 //!
 //! It reads only `mountinfo` and sysfs: containers and the systemd unit have both, but no block devices in `/dev`.
 
-use crate::settings::DataDirs;
+use crate::settings::{DataDirs, SpaceSharing};
 use esker_env::{Disk, DiskSpace, OpenMode};
 use rustix::fs::{major, minor};
 use sha2::{Digest as _, Sha256};
@@ -65,15 +65,20 @@ pub(super) fn shared_devices<'a>(all: &[&'a Backing]) -> BTreeSet<&'a str> {
 ///
 /// The kernel's boot id names the machine: its containers have the same one, and its clones have not, whatever their host names and
 /// the ids of their file systems are. `host` stands in where there is none.
-pub(crate) fn space_pools(disk: &dyn Disk, dirs: &DataDirs, host: &str) -> Vec<u64> {
-    let pools = dirs.others.iter().chain([&dirs.system]).filter_map(|dir| {
+pub(crate) fn space_pools(disk: &dyn Disk, dirs: &DataDirs, host: &str, sharing: &SpaceSharing) -> Vec<u64> {
+    let declared = match sharing {
+        SpaceSharing::Detected => None,
+        SpaceSharing::Separate => return Vec::new(),
+        SpaceSharing::Pool(name) => Some(format!("declared {name}")),
+    };
+    let detected = dirs.others.iter().chain([&dirs.system]).filter_map(|dir| {
         let space = disk.space(dir).ok().filter(|space| space.file_system != 0)?;
         let boot = read_text(disk, "/proc/sys/kernel/random/boot_id", ATTRIBUTE_BYTES_MAX);
         let mounts = read_text(disk, "/proc/self/mountinfo", MOUNTS_BYTES_MAX).unwrap_or_default();
-        let name = pool_name(boot.as_deref().unwrap_or(host), &mounts, &dir.canonicalize().ok()?, space);
-        Sha256::digest(name).first_chunk().copied().map(u64::from_le_bytes)
+        Some(pool_name(boot.as_deref().unwrap_or(host), &mounts, &dir.canonicalize().ok()?, space))
     });
-    pools.collect::<BTreeSet<_>>().into_iter().collect()
+    let id = |name: String| Sha256::digest(name).first_chunk().copied().map(u64::from_le_bytes);
+    detected.chain(declared).filter_map(id).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 fn pool_name(machine: &str, mounts: &str, path: &Path, space: DiskSpace) -> String {

@@ -89,6 +89,8 @@ pub struct Settings {
     pub engine: EngineKind,
     /// None: in proportion to the disk.
     pub disk_reserve_bytes: Option<u64>,
+    /// `--space-sharing`.
+    pub space_sharing: SpaceSharing,
     /// How long the data of a removed version stays for its readers.
     pub garbage_grace: Duration,
     /// The age at which data that was never committed is deleted.
@@ -121,6 +123,7 @@ impl Default for Settings {
             root_keys: None,
             engine: EngineKind::Fjall,
             disk_reserve_bytes: None,
+            space_sharing: SpaceSharing::Detected,
             garbage_grace: Duration::from_secs(3600),
             orphan_age: Duration::from_secs(86_400),
             upkeep_interval: Duration::from_secs(60),
@@ -131,6 +134,17 @@ impl Default for Settings {
             expected_downtime: Duration::ZERO,
         }
     }
+}
+
+/// Which other nodes draw on a node's free space. Quotas and sandboxes hide that, so the operator can declare it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SpaceSharing {
+    /// Those on the same file system of the same machine.
+    Detected,
+    /// None do.
+    Separate,
+    /// Those that name the same pool, besides those that are detected.
+    Pool(String),
 }
 
 /// Why the settings can't be used.

@@ -11,7 +11,7 @@ use super::{
 use esker_cluster::ErasureMemory;
 use esker_gateway::{RequestLimits, Transitions};
 use esker_kv::EngineKind;
-use esker_node::settings::{NewStore, RootKeys, UpgradeEnd, WithoutData};
+use esker_node::settings::{NewStore, RootKeys, SpaceSharing, UpgradeEnd, WithoutData};
 use esker_types::VersioningState;
 use std::str::FromStr;
 use std::time::Duration;
@@ -66,6 +66,7 @@ impl SettingsSource {
             root_keys: root_keys(self.root_access_key, self.root_secret_key)?,
             engine: engine(self.engine.as_deref())?,
             disk_reserve_bytes: self.disk_reserve.map(|size| size.0),
+            space_sharing: space_sharing(self.space_sharing.as_deref())?,
             garbage_grace: time(self.garbage_grace, defaults.garbage_grace),
             orphan_age: time(self.orphan_age, defaults.orphan_age),
             upkeep_interval,
@@ -115,6 +116,20 @@ impl SettingsSource {
             collector,
             remarks: Vec::new(),
         })
+    }
+}
+
+fn space_sharing(given: Option<&str>) -> Result<SpaceSharing, SettingsError> {
+    let is_name = |name: &&str| !name.is_empty() && name.bytes().all(|b| b.is_ascii_graphic());
+    match given.unwrap_or("auto") {
+        "auto" => Ok(SpaceSharing::Detected),
+        "none" => Ok(SpaceSharing::Separate),
+        other => match other.strip_prefix("pool:").filter(is_name) {
+            Some(name) => Ok(SpaceSharing::Pool(name.to_owned())),
+            None => {
+                Err(invalid("space_sharing", "auto, none or pool:NAME, with an ASCII name without spaces"))
+            }
+        },
     }
 }
 

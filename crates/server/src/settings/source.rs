@@ -241,6 +241,11 @@ pub(crate) struct SettingsSource {
     #[serde(alias = "disk_reserve_bytes")]
     pub(super) disk_reserve: Option<Size>,
 
+    /// Which nodes divide their free space with this one: those on its file system (auto), none, as when each has a quota, or
+    /// also those that name the same pool [default: auto]
+    #[arg(long, env = "ESKER_SPACE_SHARING", value_name = "auto|none|pool:NAME")]
+    pub(super) space_sharing: Option<String>,
+
     /// Memory in which this process erasure-codes uploads; those that find no room are replicated, and coded later
     /// [default: 96MiB]
     #[arg(long, env = "ESKER_ERASURE_MEMORY", value_name = "SIZE")]
@@ -513,6 +518,7 @@ impl SettingsSource {
             engine: self.engine.or(other.engine),
             inline_size: self.inline_size.or(other.inline_size),
             disk_reserve: self.disk_reserve.or(other.disk_reserve),
+            space_sharing: self.space_sharing.or(other.space_sharing),
             erasure_memory: self.erasure_memory.or(other.erasure_memory),
             garbage_grace: self.garbage_grace.or(other.garbage_grace),
             orphan_age: self.orphan_age.or(other.orphan_age),
