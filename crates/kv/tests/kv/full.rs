@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "the tests fill real disks")]
 
 use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -42,6 +42,18 @@ impl SmallDisk {
     fn tables(&self) -> Vec<PathBuf> {
         let folder = self.0.path().join("kv/keyspaces/2/tables");
         folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect()
+    }
+
+    /// Holds up the next reader of a file. Returns the file's bytes.
+    fn replace_with_pipe(&self, file: &Path) -> Vec<u8> {
+        let bytes = std::fs::read(file).unwrap();
+        std::fs::rename(file, self.0.path().join("aside")).unwrap();
+        rustix::fs::mkfifoat(rustix::fs::CWD, file, rustix::fs::Mode::RWXU).unwrap();
+        bytes
+    }
+
+    fn restore(&self, file: &Path) {
+        std::fs::rename(self.0.path().join("aside"), file).unwrap();
     }
 
     fn open(&self, memtable_bytes: u64) -> FjallEngine {
@@ -133,6 +145,13 @@ fn await_that(what: &str, is_reached: impl Fn() -> bool) {
     }
 }
 
+/// Opens a pipe for writing once it has a reader.
+fn await_reader(pipe: &Path) -> std::fs::File {
+    let (pipe, (sender, opened)) = (pipe.to_owned(), std::sync::mpsc::channel());
+    std::thread::spawn(move || sender.send(std::fs::File::options().write(true).open(pipe).unwrap()));
+    opened.recv_timeout(Duration::from_secs(60)).expect("the pipe is read")
+}
+
 /// Adds 16 runs of 0.5 MiB to level zero, without ever leaving the room to merge them. Returns the new number of rows.
 fn jam(disk: &SmallDisk, engine: &FjallEngine, mut count: u32) -> u32 {
     engine.open_keyspace("rows").unwrap();
@@ -204,7 +223,7 @@ fn delete_scattered(step: usize, left: u64) {
 
 #[test]
 fn a_merge_whose_room_is_taken_is_abandoned_and_tried_again() {
-    // With nothing left, the merge meets ENOSPC. With 12 MiB it would fit, but must leave them to commits.
+    // It stops at its first row. With 12 MiB it would fit, but must leave them to commits.
     std::thread::scope(|scope| {
         for left in [0, 12 * MIB] {
             scope.spawn(move || take_the_room_of_a_merge(left));
@@ -219,12 +238,10 @@ fn take_the_room_of_a_merge(left: u64) {
     engine.set_reserve(Reserve(512 * MIB));
     // A merge opens its tables by name once it has claimed its room. A pipe in the place of one of level zero holds it up there.
     let table = disk.tables().into_iter().max().unwrap();
-    let (bytes, aside) = (std::fs::read(&table).unwrap(), disk.0.path().join("aside"));
-    std::fs::rename(&table, &aside).unwrap();
-    rustix::fs::mkfifoat(rustix::fs::CWD, &table, rustix::fs::Mode::RWXU).unwrap();
+    let bytes = disk.replace_with_pipe(&table);
     disk.leave(64 * MIB);
-    let mut pipe = std::fs::File::options().write(true).open(&table).unwrap();
-    std::fs::rename(&aside, &table).unwrap();
+    let mut pipe = await_reader(&table);
+    disk.restore(&table);
     disk.leave(left);
     pipe.write_all(&bytes).expect_err("the merge ends early");
     await_that("its output is deleted", || disk.tables().len() == 16);
@@ -234,6 +251,99 @@ fn take_the_room_of_a_merge(left: u64) {
     put(&engine, count..count + 1);
     drop(engine);
     assert_rows(&disk.open(MIB), count + 1);
+}
+
+#[test]
+fn a_merge_of_tombstones_that_fills_the_disk_loses_nothing_and_gives_the_space_back() {
+    std::thread::scope(|scope| {
+        scope.spawn(|| fill_the_disk_with_tombstones(Meanwhile::Nothing));
+        scope.spawn(|| fill_the_disk_with_tombstones(Meanwhile::Commit));
+    });
+}
+
+/// What else meets the full disk.
+#[derive(Clone, Copy, PartialEq)]
+enum Meanwhile {
+    Nothing,
+    Commit,
+}
+
+/// 3 MiB of keys with no other key between them.
+fn doomed_keys() -> impl Iterator<Item = Vec<u8>> {
+    (0..3072).map(|number| [key(0), key(number).repeat(256)].concat())
+}
+
+/// Fills a memtable with two rows that sort after the doomed ones. Each is more than a pipe holds.
+fn large_rows(engine: &FjallEngine, byte: u8) -> Batch {
+    let (rows, mut batch) = (engine.open_keyspace("rows").unwrap(), Batch::new());
+    batch.put(&rows, "large", vec![byte; 256 << 10]);
+    batch.put(&rows, "larger", vec![byte; 384 << 10]);
+    batch
+}
+
+fn fill_the_disk_with_tombstones(meanwhile: Meanwhile) {
+    let Some(disk) = SmallDisk::mount() else { return };
+    let mut engine = disk.open(MIB / 2);
+    let rows = engine.open_keyspace("rows").unwrap();
+    let (mut puts, mut deletions) = (Batch::new(), large_rows(&engine, 4));
+    for doomed in doomed_keys() {
+        puts.put(&rows, doomed.clone(), "");
+        deletions.delete(&rows, doomed);
+    }
+    // The last level is so large that the next merge ends above it, and must keep its tombstones.
+    put(&engine, 0..300);
+    engine.commit(puts, Durability::Synced).unwrap();
+    engine.compact(&rows).unwrap();
+    await_that("replaced tables are gone", || disk.tables().len() == 1);
+    let mut tables = disk.tables();
+    for byte in 1..4 {
+        engine.commit(large_rows(&engine, byte), Durability::Synced).unwrap();
+        await_that("its flush begins", || disk.tables().len() > tables.len());
+        let flushed = disk.tables().into_iter().find(|table| !tables.contains(table));
+        tables.push(flushed.unwrap());
+    }
+
+    // The fourth flush starts the merge. Pipes hold it up before it writes, and again before it cleans up.
+    let current = disk.0.path().join("kv/keyspaces/2/current");
+    let bytes = disk.replace_with_pipe(&tables[1]);
+    let pointer = std::thread::scope(|scope| {
+        scope.spawn(|| engine.commit(deletions, Durability::Synced).unwrap());
+        let (mut pipe, (start, rest)) = (await_reader(&tables[1]), bytes.split_at(128 << 10));
+        pipe.write_all(start).unwrap();
+        disk.restore(&tables[1]);
+        let pointer = disk.replace_with_pipe(&current);
+        disk.leave(2 * MIB);
+        pipe.write_all(rest).expect_err("the merge ends before the live rows");
+        pointer
+    });
+    let mut pipe = await_reader(&current);
+    disk.restore(&current);
+    // A few old manifests may have been deleted since.
+    assert!(disk.free_bytes() < MIB / 16, "the merge has not filled the disk");
+    if meanwhile == Meanwhile::Commit {
+        engine.commit(large_rows(&engine, 5), Durability::Synced).expect_err("the journal has no room");
+    }
+    pipe.write_all(&pointer).unwrap();
+    drop(pipe);
+    await_that("its output is deleted", || disk.tables().len() == 5 && disk.free_bytes() > 15 * MIB / 8);
+    assert_eq!(engine.is_closed(), meanwhile == Meanwhile::Commit);
+    if engine.is_closed() {
+        drop(engine);
+        engine = disk.open(MIB / 2);
+    }
+
+    let assert_intact = |engine: &FjallEngine, count: u32| {
+        assert_rows(engine, count);
+        assert!(engine.get(&rows, b"large").unwrap().is_some_and(|row| row == vec![4_u8; 256 << 10]));
+        assert!(doomed_keys().all(|doomed| engine.get(&rows, &doomed).unwrap().is_none()));
+    };
+    assert_intact(&engine, 300);
+    disk.leave(64 * MIB);
+    await_that("the tables with dead rows are gone", || tables.iter().all(|table| !table.exists()));
+    put(&engine, 300..301);
+    assert_intact(&engine, 301);
+    drop(engine);
+    assert_intact(&disk.open(MIB), 301);
 }
 
 #[test]
