@@ -262,7 +262,7 @@ fn index_disks_and_data_disks_are_destroyed_and_replaced_between_kills() {
         }
         trial.await_whole();
         await_three_voters(&trial);
-        // This moves blob indexes to the replacement.
+        // This may move blob indexes to the replacement.
         restart(&mut trial);
     }
     finish(trial);
