@@ -1,5 +1,6 @@
 //! The messages that reached a target, and what must hold for them (changes 10).
 
+use super::filter::Filter;
 use super::format::{Format, shown_value};
 use esker_index::records::ChangeRecord;
 use esker_s3::times::format_iso8601;
@@ -18,6 +19,7 @@ pub(super) struct Expected<'a> {
     pub(super) format: Format,
     /// The families of events that its rule selects.
     pub(super) families: &'a [&'a str],
+    pub(super) filter: Option<Filter>,
     /// The bucket's sequence was in this range when the rule was put.
     pub(super) put_at: RangeInclusive<Sequence>,
     /// The rule was still there at this sequence.
@@ -34,6 +36,7 @@ pub(super) struct Found {
     pub(super) repeats: usize,
     pub(super) has_gap: bool,
     pub(super) has_metadata: bool,
+    pub(super) filter_coverage: Option<&'static str>,
 }
 
 impl Inbox {
@@ -85,16 +88,26 @@ impl Inbox {
         }
         let mut due = changes
             .range(..=expected.last)
-            .filter(|(at, change)| *at > put_at.end() && expected.selects(change) && is_promised(change));
-        match due.find(|(sequence, _)| !seen.contains(sequence)) {
+            .filter(|(at, change)| *at > put_at.end() && expected.has_family(change) && is_promised(change));
+        let keys: Vec<&str> =
+            due.clone().filter_map(|(_, change)| Some(change.version()?.key.as_str())).collect();
+        let filter_coverage = expected.filter.and_then(|filter| filter.coverage(&keys));
+        match due.find(|(sequence, change)| expected.selects(change) && !seen.contains(sequence)) {
             Some((sequence, change)) => Err(format!("{sequence:?} never arrived: {change:?}")),
-            None => Ok(Found { events: seen.len(), repeats, has_gap, has_metadata }),
+            None => Ok(Found { events: seen.len(), repeats, has_gap, has_metadata, filter_coverage }),
         }
     }
 }
 
 impl Expected<'_> {
     fn selects(&self, change: &ChangeRecord) -> bool {
+        self.has_family(change)
+            && self
+                .filter
+                .is_none_or(|filter| change.version().is_some_and(|it| filter.selects(it.key.as_str())))
+    }
+
+    fn has_family(&self, change: &ChangeRecord) -> bool {
         self.format.name(change).split_once(':').is_some_and(|(family, _)| self.families.contains(&family))
     }
 }

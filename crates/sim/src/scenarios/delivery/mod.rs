@@ -2,8 +2,10 @@
 //!
 //! The deliveries run on the gateways that fail. At the end, what arrived is compared with what the readers of [`feed`] saw.
 
+mod filter;
 mod format;
 mod inbox;
+mod policy;
 mod replication;
 mod store;
 mod webhook;
@@ -11,7 +13,7 @@ mod webhook;
 pub use webhook::Webhook;
 
 use super::feed::{self, FeedLogs};
-use crate::clients::Session;
+use crate::clients::{BUCKET, Session};
 use crate::faults::DISK_FULL;
 use crate::world::deal::card;
 use crate::world::gateway::{Gateway, PAUSE};
@@ -27,6 +29,7 @@ use esker_s3::S3Error;
 use esker_s3::events::Reading;
 use esker_s3::xml::read::notification_configuration;
 use esker_types::{FormatLevel, GroupId, Sequence};
+use filter::Filter;
 use format::Format;
 use futures::future::join_all;
 use inbox::{Expected, Inbox};
@@ -54,15 +57,23 @@ pub struct Deliveries {
     random: SeededRandom,
     /// Whether the webhook gets MinIO's format, if the level allows that when it is added.
     prefers_minio: bool,
+    /// That of the webhook's rules.
+    filter: Option<Filter>,
 }
 
 #[derive(Debug, Default)]
 struct State {
     webhook: Inbox,
     webhook_format: Format,
+    /// By bucket, since the level may rise between their rules.
+    filters: BTreeMap<&'static str, Filter>,
     down_until: Duration,
     /// By the numbers that the queue gave them, since a message whose receipt is lost is overtaken.
     queue: Inbox,
+    /// Whether the queue's policy refuses the clients' bucket,
+    is_refusing: bool,
+    /// and whether its delivery showed that.
+    was_refused: bool,
     /// The buckets with rules, and their sequences before and after the rules were put.
     configured: BTreeMap<&'static str, RangeInclusive<Sequence>>,
     /// Their sequences before the rules were removed.
@@ -75,10 +86,12 @@ struct State {
 impl Deliveries {
     /// Nothing has arrived yet.
     pub fn new(seed: u64) -> Deliveries {
+        let filter = card(seed, "event filter");
         Deliveries {
-            state: Mutex::default(),
+            state: Mutex::new(State { is_refusing: (4..8).contains(&filter), ..State::default() }),
             random: SeededRandom::new(seed),
             prefers_minio: card(seed, "event format") < 5,
+            filter: Filter::of_card(filter),
         }
     }
 
@@ -117,7 +130,7 @@ impl Deliveries {
             self.state().ended.entry(bucket).or_insert(last);
             let readers = session.objects.feed(&session.bucket).await?.map(|feed| feed.readers);
             if let Some(reader) = readers.into_iter().flatten().find(feed::is_of_target) {
-                put_rules(session, &[], Format::S3).await?;
+                put_rules(session, &[], Format::S3, None).await?;
                 left = Some(format!("events of {bucket} for {reader:?}"));
             }
         }
@@ -144,6 +157,7 @@ impl Deliveries {
                     bucket,
                     format,
                     families,
+                    filter: state.filters.get(bucket).copied().filter(|_| name == WEBHOOK),
                     put_at: put_at.clone(),
                     last,
                     changes,
@@ -153,6 +167,9 @@ impl Deliveries {
                     inbox.compare(&expected).map_err(|wrong| format!("the {name} of {bucket}: {wrong}"))?;
                 (0..found.events).for_each(|_| oracle.saw("event arrived"));
                 (0..found.repeats).for_each(|_| oracle.saw("event arrived again"));
+                if let Some(event) = found.filter_coverage {
+                    oracle.saw(event);
+                }
                 if found.has_metadata {
                     oracle.saw("metadata arrived in MinIO's format");
                 }
@@ -160,6 +177,9 @@ impl Deliveries {
                     oracle.saw("target told of a gap");
                 } else if found.events > 0 {
                     oracle.saw(complete);
+                    if state.was_refused && name == QUEUE && *bucket == BUCKET {
+                        oracle.saw("events waited for a policy");
+                    }
                 }
             }
         }
@@ -176,7 +196,10 @@ impl Deliveries {
             return Ok(false);
         }
         for (receipt, message) in &messages {
-            let body = serde_json::from_slice(&message.body).expect("a message is JSON");
+            let body: serde_json::Value = serde_json::from_slice(&message.body).expect("a message is JSON");
+            if self.state().is_refusing && body["Records"][0]["s3"]["bucket"]["name"] == BUCKET {
+                session.oracle.wrong(format!("{body} was queued against the queue's policy"));
+            }
             self.state().queue.0.insert(receipt.number, body);
         }
         objects.delete_messages(queue, messages.into_iter().map(|(receipt, _)| receipt).collect()).await?;
@@ -201,7 +224,8 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
 
 /// Waits for the bucket's own reader first, so that the feed's log has the change of every event.
 async fn configure(host: &Gateway, session: &Session, bucket: &'static str) {
-    while !host.plan.feeds.is_followed(bucket) {
+    let is_refusing = host.plan.deliveries.state().is_refusing;
+    while !host.plan.feeds.is_followed(bucket) || (is_refusing && !is_at_level_six(session)) {
         if !*host.go_on.borrow() {
             return;
         }
@@ -211,13 +235,22 @@ async fn configure(host: &Gateway, session: &Session, bucket: &'static str) {
     let format = host.retry(async || add_targets(session, &host.plan.deliveries).await).await;
     host.plan.deliveries.state().webhook_format = format;
     let before = host.retry(async || sequence(session).await).await;
-    host.retry(async || put_rules(session, &RULES, format).await).await;
+    // Decided once, so that all attempts put a rule with the same meaning.
+    let mut filter = host.plan.deliveries.filter;
+    if let Some(filter) = &mut filter {
+        filter.is_literal |= !is_at_level_six(session);
+        host.plan.deliveries.state().filters.insert(bucket, *filter);
+    }
+    host.retry(async || put_rules(session, &RULES, format, filter).await).await;
     let after = host.retry(async || sequence(session).await).await;
     host.plan.deliveries.state().configured.insert(bucket, before..=after);
-    replication::configure(host, session).await;
+    let admission = async {
+        if is_refusing && bucket == BUCKET {
+            policy::admit_later(host, session).await;
+        }
+    };
+    tokio::join!(replication::configure(host, session), admission);
 }
-
-const QUEUE_POLICY: &str = r#"{"Statement":{"Effect":"Allow","Principal":{"Service":"s3.amazonaws.com"},"Action":"sqs:SendMessage"}}"#;
 
 fn is_at_level_six(session: &Session) -> bool {
     session.objects.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Six
@@ -232,7 +265,12 @@ async fn add_targets(session: &Session, deliveries: &Deliveries) -> Result<Forma
         [(QUEUE, TargetChange::CreateQueue(attributes)), (WEBHOOK, TargetChange::Add(external))]
     {
         if objects.target(&id(session, name)).await?.is_none() {
-            let policy = (name == QUEUE && is_at_level_six(session)).then(|| QUEUE_POLICY.to_owned());
+            let text = if deliveries.state().is_refusing {
+                policy::refusing()
+            } else {
+                policy::ADMITTING.to_owned()
+            };
+            let policy = (name == QUEUE && is_at_level_six(session)).then_some(text);
             let has_minio_format = name == WEBHOOK && deliveries.prefers_minio && is_at_level_six(session);
             let options = TargetOptions { policy, has_minio_format, ..TargetOptions::default() };
             objects.change_target_with(&id(session, name), change, options).await?;
@@ -244,7 +282,12 @@ async fn add_targets(session: &Session, deliveries: &Deliveries) -> Result<Forma
     Ok(if is_minio { Format::Minio } else { Format::S3 })
 }
 
-async fn put_rules(session: &Session, rules: &[(&str, &[&str])], webhook: Format) -> Result<(), S3Error> {
+async fn put_rules(
+    session: &Session,
+    rules: &[(&str, &[&str])],
+    webhook: Format,
+    filter: Option<Filter>,
+) -> Result<(), S3Error> {
     let is_minio = webhook == Format::Minio;
     let scope = is_at_level_six(session).then(|| RuleScope {
         readings: Reading::ALL.to_vec(),
@@ -254,9 +297,11 @@ async fn put_rules(session: &Session, rules: &[(&str, &[&str])], webhook: Format
     // It selects every key, but only together with its scope.
     let wildcard =
         "<Filter><S3Key><FilterRule><Name>prefix</Name><Value>?</Value></FilterRule></S3Key></Filter>";
-    let filter = if scope.is_some() { wildcard } else { "" };
+    let all_keys = if scope.is_some() { wildcard } else { "" };
+    let filter_of = |name: &str| filter.filter(|_| name == WEBHOOK);
     let parse = |rules: &[(&str, &[&str])]| {
         let rule = |(name, families): &(&str, &[&str])| {
+            let filter = filter_of(name).map_or_else(|| all_keys.to_owned(), Filter::xml);
             let events = families.iter().map(|family| format!("<Event>s3:{family}:*</Event>"));
             let (events, arn) = (events.collect::<Vec<_>>().concat(), format!("arn:minio:sqs::{name}:any"));
             format!(
@@ -269,7 +314,8 @@ async fn put_rules(session: &Session, rules: &[(&str, &[&str])], webhook: Format
     };
     let subscription = |rule: &(&str, &[&str])| {
         let mut subscription = Subscription::default();
-        subscription.push(parse(&[*rule]).rules.remove(0), scope.clone());
+        let is_literal = filter_of(rule.0).is_some_and(|it| it.is_literal);
+        subscription.push(parse(&[*rule]).rules.remove(0), scope.clone().filter(|_| !is_literal));
         if is_minio && rule.0 == WEBHOOK {
             subscription.use_minio_events();
         }
