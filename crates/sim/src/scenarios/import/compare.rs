@@ -9,9 +9,10 @@ use esker_objects::find_version::{FoundObject, Wanted};
 use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::checksum::ChecksumState;
+use esker_s3::md5::Md5;
 use esker_s3::request::ObjectHeaders;
 use esker_types::limits::LIST_KEYS_MAX;
-use esker_types::{ChecksumAlgorithm, Code, Moment, Sequence, Timestamp};
+use esker_types::{ChecksumAlgorithm, Code, ETag, Moment, Sequence, Timestamp};
 use futures::future::try_join_all;
 
 /// There is a view just after one version in so many.
@@ -79,9 +80,17 @@ async fn in_version(
         description.headers = ObjectHeaders::from_pairs(object.headers.iter().cloned());
         description.checksum.clone_from(&object.checksum);
         // An object whose ETag is no MD5 gets a checksum of its own (import 9).
-        description
-            .checksum
-            .take_if(|own| own.value == ChecksumState::of(ChecksumAlgorithm::Crc64Nvme, &wanted.data()));
+        let data = wanted.data();
+        if wanted.description.checksum.is_none()
+            && !wanted.listed.etag.contains('-')
+            && wanted.listed.etag != ETag::of_body(Md5::of(&data)).to_string()
+        {
+            let own = description.checksum.take().map(|own| own.value);
+            if own != Some(ChecksumState::of(ChecksumAlgorithm::Crc64Nvme, &data)) {
+                return Ok(Some(format!("{} has the checksum {own:?} for {wanted:?}", entry.key)));
+            }
+            session.oracle.saw("random ETag imported");
+        }
         if object.parts.is_some() {
             let manifest = find(session, entry, Detail::Manifest).await?.manifest;
             let parts = manifest.iter().flat_map(|manifest| &manifest.parts);

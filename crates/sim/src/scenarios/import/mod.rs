@@ -18,15 +18,15 @@ use crate::world::gateway::{Gateway, await_level};
 use crate::world::plan::Ending;
 use compare::{Name, boundary, difference, source_name, stored_name};
 use esker_checker::ReadOutcome;
-use esker_client::api::import::{COPY, FINISH, ImportRequest, is_note};
-use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::import::{COPY, FINISH, INCOMPLETE, ImportRequest, is_note};
+use esker_client::api::jobs::{Job, JobFailure, JobStatus};
 use esker_index::command::{CommandBody, Guard};
 use esker_index::outcome::Written;
 use esker_objects::fill::{Filler, GivenVersion};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, Moment, ObjectKey, Sequence, VersionId};
 use futures::future::join_all;
-use model::{CREATED, Change};
+use model::{CREATED, Change, HIDDEN_KEY};
 
 /// The bucket's name.
 pub const BUCKET: &str = "imported";
@@ -43,6 +43,7 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         access_key: "reader".to_owned(),
         secret_key: "secret".to_owned(),
         unencrypted: features.key_percent.is_none(),
+        accept_etags: source.has_foreign_etags,
         ..ImportRequest::default()
     };
     let mut operator = Operator { host, session, jobs: JobClient::new(host, session), request };
@@ -64,6 +65,9 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         // Until then, encrypted versions are reported as not copied.
         encryption::await_key(session).await;
     }
+    if source.hides_key {
+        Box::pin(operator.copy_hidden()).await;
+    }
     // Once the faults are over, `finish` alone catches up, so that most runs don't wait for two more jobs.
     let has_time = !abandons && (features.catches_up_import || *host.go_on.borrow());
     if has_time {
@@ -73,11 +77,22 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         operator.request.yes = true;
     }
     operator.repeat(FINISH, is_complete).await;
+    if source.hides_key {
+        Box::pin(operator.accept_hidden()).await;
+    }
     operator.check_open().await;
+    if source.has_foreign_etags {
+        host.oracle.saw("foreign ETags accepted");
+    }
 }
 
+/// Whether nothing is lost but the history of the hidden key.
 fn is_complete(job: &Job) -> bool {
-    job.state == JobStatus::Done && job.failures.iter().all(|failure| is_note(&failure.reason))
+    let is_hidden = |it: &JobFailure| {
+        it.reason == INCOMPLETE && it.count == 1 && it.items.iter().all(|item| item.starts_with(HIDDEN_KEY))
+    };
+    job.state == JobStatus::Done
+        && job.failures.iter().all(|failure| is_note(&failure.reason) || is_hidden(failure))
 }
 
 struct Operator<'a> {
@@ -107,6 +122,26 @@ impl Operator<'_> {
         if kind != FINISH {
             self.wrong(&format!("{kind} was refused before the import had finished"));
         }
+    }
+
+    /// Names the hidden key once. Later passes must find its next version by themselves, and keep the first (import 25).
+    async fn copy_hidden(&mut self) {
+        self.host.plan.source.append_hidden();
+        self.request.keys = vec![HIDDEN_KEY.to_owned()];
+        self.repeat(COPY, is_complete).await;
+        self.request.keys.clear();
+        self.host.plan.source.append_hidden();
+    }
+
+    /// A hidden key may have versions that nobody can find, so only `--accept-losses` opens the bucket (import 7).
+    async fn accept_hidden(&mut self) {
+        let (host, session) = (self.host, self.session);
+        if host.retry(async || boundary(session).await).await.is_some() {
+            self.wrong("it was opened although a key's history is hidden");
+        }
+        self.request.accept_losses = true;
+        self.repeat(FINISH, is_complete).await;
+        host.oracle.saw("hidden key imported");
     }
 
     async fn catch_up(&mut self) {

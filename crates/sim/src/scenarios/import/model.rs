@@ -28,6 +28,8 @@ const NULL_KEYS: [&str; 2] = ["a", "large"];
 const TEMPORARY_KEY: &str = "temporary";
 /// and those that get versions at random.
 const KEYS: [&str; 4] = ["a", "a/b", "docs/ü +.txt", "z"];
+/// MinIO leaves it out of its lists, since `large` has versions (import 25).
+pub(super) const HIDDEN_KEY: &str = "large/hidden";
 const RANDOM_VERSIONS: usize = 7;
 const SMALL_BYTES_MAX: u64 = 32 << 10;
 /// A multipart object's parts before its last. Only the first is long enough to be coded.
@@ -91,7 +93,7 @@ pub(super) struct Model {
     random: SeededRandom,
     /// Gives out the values, so that the final checks read these objects as they do any other.
     oracle: Oracle,
-    /// Whether it is a `minio --no-compat`, where only a second read can expose wrong bytes (import 9).
+    /// Whether its ETags are those of `minio --no-compat`, so that only a second read can expose wrong bytes (import 9).
     pub(super) has_random_etags: bool,
 }
 
@@ -143,6 +145,13 @@ impl Model {
         }
     }
 
+    /// Its date is a whole second, since only a header tells it.
+    pub(super) fn append_hidden(&mut self) {
+        self.now = Timestamp::from_millis((self.tick().seconds() + 1) * 1000);
+        let version = self.version(self.new_id(), self.now, Shape::Small);
+        self.history(HIDDEN_KEY).push(version);
+    }
+
     /// All versions in the order of a list: by key, and newest first.
     pub(super) fn versions(&self) -> Vec<(&'static str, Version)> {
         let mut all = Vec::new();
@@ -186,7 +195,7 @@ impl Model {
 
     fn pick_version(&self, is_wanted: impl Fn(&Version) -> bool) -> (&'static str, usize) {
         let mut places = Vec::new();
-        for (key, history) in &self.keys {
+        for (key, history) in self.keys.iter().filter(|(key, _)| **key != HIDDEN_KEY) {
             places.extend((0..history.len()).filter(|at| is_wanted(&history[*at])).map(|at| (*key, at)));
         }
         self.pick(&places)

@@ -1,6 +1,6 @@
 //! The store that import jobs read: the [model](super::model), which changes between their requests and fails a few of them.
 
-use super::model::{CREATED, Change, Model, Version};
+use super::model::{CREATED, Change, HIDDEN_KEY, Model, Version};
 use crate::oracle::Oracle;
 use crate::scenarios::expiry::RULES;
 use crate::world::deal::card;
@@ -37,6 +37,10 @@ pub struct ModelSource {
     state: Arc<Mutex<State>>,
     random: Arc<SeededRandom>,
     oracle: Oracle,
+    /// Whether it has random ETags without being a MinIO, so that the operator must accept them (import 9).
+    pub(super) has_foreign_etags: bool,
+    /// Whether it gets a key that its lists don't show.
+    pub(super) hides_key: bool,
 }
 
 /// The faults are counted, so that an operator who repeats a command gets through in the end.
@@ -61,18 +65,29 @@ impl ModelSource {
     pub fn new(seed: u64, oracle: Oracle) -> ModelSource {
         let random = SeededRandom::new(!seed);
         let mut model = Model::new(random.fork(), oracle.clone());
-        model.has_random_etags = card(seed, "import") == 2;
+        let (has_foreign_etags, hides_key) = (card(seed, "etags") < 3, card(seed, "hidden keys") < 6);
+        model.has_random_etags = has_foreign_etags || card(seed, "import") == 2;
         let state = State {
             model,
             changes: Change::ALL.to_vec(),
             errors: ERRORS,
             damages: vec![Damage::BrokenOff, Damage::WrongByte, Damage::BrokenOff],
         };
-        ModelSource { state: Arc::new(Mutex::new(state)), random: Arc::new(random), oracle }
+        ModelSource {
+            state: Arc::new(Mutex::new(state)),
+            random: Arc::new(random),
+            oracle,
+            has_foreign_etags,
+            hides_key,
+        }
     }
 
     pub(super) fn populate(&self) {
         self.lock().model.populate();
+    }
+
+    pub(super) fn append_hidden(&self) {
+        self.lock().model.append_hidden();
     }
 
     /// Makes these changes at once. From then on the source does not change by itself.
@@ -166,7 +181,8 @@ impl Sources for ModelSource {
     ) -> BoxFuture<'a, Result<ImportSource, SourceError>> {
         Box::pin(async move {
             self.request().await?;
-            let product = if self.lock().model.has_random_etags { Product::Minio } else { Product::Other };
+            let is_minio = self.lock().model.has_random_etags && !self.has_foreign_etags;
+            let product = if is_minio { Product::Minio } else { Product::Other };
             Ok(ImportSource { bucket: Arc::new(self.clone()), product, status: None })
         })
     }
@@ -200,7 +216,7 @@ impl SourceBucket for ModelSource {
         let (source, after) = (self.clone(), after.unwrap_or_default().to_owned());
         let listed = async move {
             source.request().await?;
-            let keys = source.list(|key| key > after.as_str());
+            let keys = source.list(|key| key > after.as_str() && key != HIDDEN_KEY);
             Ok::<_, SourceError>(stream::iter(keys).map(Ok::<SourceKey, SourceError>))
         };
         stream::once(listed).try_flatten().boxed()
@@ -208,6 +224,10 @@ impl SourceBucket for ModelSource {
 
     async fn versions(&self, key: &str) -> Result<KeyVersions, SourceError> {
         self.request().await?;
+        if key == HIDDEN_KEY {
+            let current = self.snapshot().into_iter().find(|(other, _)| *other == key);
+            return Ok(KeyVersions::Hidden(current.map(|(_, version)| version.listed)));
+        }
         Ok(self
             .list(|other| other == key)
             .pop()
