@@ -22,7 +22,8 @@ pub(super) fn assess(status: &mut Status, store: &Store, rebuilding: &Store) {
     if status.disks_needed.is_some() && problem(status).is_none() {
         let sharing = match current_disks(status).any(|disk| disk.other_sharers > 0) {
             true => {
-                ". Nodes on one file system divide its free space; if each has a quota, set --space-sharing none"
+                ". Nodes on one file system divide its free space; if df shows each its own quota, and the quotas fit \
+                 together, set --space-sharing none"
             }
             false => "",
         };
