@@ -197,7 +197,9 @@ impl Deliveries {
         }
         for (receipt, message) in &messages {
             let body: serde_json::Value = serde_json::from_slice(&message.body).expect("a message is JSON");
-            if self.state().is_refusing && body["Records"][0]["s3"]["bucket"]["name"] == BUCKET {
+            let is_of_clients =
+                body["Records"][0]["s3"]["bucket"]["name"] == BUCKET || body["Bucket"] == BUCKET;
+            if self.state().is_refusing && is_of_clients {
                 session.oracle.wrong(format!("{body} was queued against the queue's policy"));
             }
             self.state().queue.0.insert(receipt.number, body);

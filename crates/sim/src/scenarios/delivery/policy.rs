@@ -28,7 +28,7 @@ pub(super) async fn admit_later(host: &Gateway, session: &Session) {
                 if status.name.as_str() != BUCKET {
                     host.oracle.wrong(format!("the queue's policy admits the bucket of {status:?}"));
                 }
-                turns += 1;
+                turns += u32::from(status.unread > 0);
             }
         }
     }

@@ -36,7 +36,8 @@ const VALUE_BYTES_MAX: usize = 32 << 10;
 
 pub(super) async fn run(host: &Gateway, session: &Session) {
     let features = &host.plan.scale.features;
-    await_level(session, FormatLevel::Five).await;
+    let level = if host.plan.source.has_foreign_etags { FormatLevel::Six } else { FormatLevel::Five };
+    await_level(session, level).await;
     let (session, source) = (&session.in_bucket(BUCKET), &host.plan.source);
     let request = ImportRequest {
         source: source::URL.to_owned(),
