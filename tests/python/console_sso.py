@@ -38,7 +38,7 @@ class SignIn(Handler):
         assert (asked["response_type"], asked["code_challenge_method"]) == ("code", "S256"), asked
         assert asked["scope"] == "openid email profile groups", asked
         codes[code] = asked
-        answer = {"error": "access_denied"} if person.get("declines") else {"code": code}
+        answer = {"error": person["error"]} if "error" in person else {"code": code}
         self.send_response(302)
         self.send_header("Location", f"{asked['redirect_uri']}?{urlencode(answer | {'state': asked['state']})}")
         self.end_headers()
@@ -90,7 +90,8 @@ def scenario(browser: Browser, provider: Provider, endpoint: str) -> None:
     browser.sees("The identity provider is not registered")
     register(provider, endpoint)
     refusals: list[tuple[dict[str, Any], str]] = [
-        ({"declines": True}, "refused the sign-in: access_denied"),
+        ({"error": "access_denied"}, "refused the sign-in: access_denied"),
+        ({"error": "invalid_scope"}, "Every --sso-scope must exist at the provider"),
         ({"groups": ["guests"]}, "no role of this store trusts you"),
         ({"nonce": "of another sign-in"}, "not issued for this sign-in"),
         ({"key": Key(Path("stranger"), "RSA"), "header": {"kid": "rsa"}}, "signature is wrong"),

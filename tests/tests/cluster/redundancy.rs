@@ -2,6 +2,8 @@
 
 use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Options, PATIENCE, Status};
+use e2e::request::{Request, encode};
+use e2e::server::{ACCESS_KEY, SECRET_KEY};
 use serde_json::{Value, json};
 use std::time::UNIX_EPOCH;
 
@@ -113,4 +115,16 @@ fn the_growth_from_before_a_restart_gives_a_forecast_a_warning_and_a_gauge() {
         if is_shown && checked.code == Some(7) { Ok(()) } else { Err(format!("{checked:?}")) }
     });
     assert_eq!(e2e::http::metric(cluster.node(0), "esker_cluster_full_within_seconds"), 86_400);
+
+    let console = cluster.node(0).console();
+    let send = |request: Request| {
+        let request =
+            request.header("host", &console.to_string()).header("origin", &format!("http://{console}"));
+        e2e::http::exchange(console, &request.bytes()).expect("the console answers")
+    };
+    let keys = format!("access-key={ACCESS_KEY}&secret-key={}", encode(SECRET_KEY));
+    let session = send(Request::new("POST", "/ui/sign-in").body(keys)).expect_status(303);
+    let cookie = session.header("set-cookie").and_then(|text| text.split(';').next()).expect("a cookie");
+    let page = send(Request::new("GET", "/ui/cluster").header("cookie", cookie)).text();
+    assert!(page.contains("Forecast: full in less than a day"), "{page}");
 }

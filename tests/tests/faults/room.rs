@@ -161,6 +161,13 @@ async fn fill_and_add_a_disk(disks: usize, length: usize) {
     let mut store = Store::start(disks).await;
     while store.put(4, length) > 0 {}
     assert!(store.room_bytes().any(|bytes| bytes == 0), "uploads fail although there is room");
+    // Only where every disk holds every blob does one full disk prove that the data doesn't fit.
+    if disks == 3 {
+        store.cluster.await_status(0, "more disks are asked for", PATIENCE, |status| {
+            let count = status.value()["disks_needed"]["count"].as_u64();
+            if count >= Some(1) { Ok(()) } else { Err(status.to_string()) }
+        });
+    }
 
     store.cluster.node_mut(0).stop();
     store.disks.push(mount(store.root.path(), disks + 1));

@@ -629,6 +629,9 @@ fn other_spellings_work_and_slips_are_named() {
     let (terminal, dir) = (Terminal::start(), scratch_dir());
     let empty = dir.path().join("empty.json");
     std::fs::write(&empty, "\n").expect("the directory is ours");
+    let keys = dir.path().join("keys");
+    std::fs::write(&keys, "access\nsecret\n").expect("the directory is ours");
+    let store = format!("target add far s3+{} --secret-file {}", terminal.server.endpoint(), keys.display());
     for (line, code, says) in [
         ("snapshot add photos one --keep 1w", 0, ""),
         ("snapshot create photos two --keep 30days --to one", 0, ""),
@@ -643,6 +646,7 @@ fn other_spellings_work_and_slips_are_named() {
         ("bucket quota photos 10", 0, "10 has no unit, so it is read as bytes"),
         (&format!("policy add none {}", empty.display()), 1, "empty.json is empty"),
         (&format!("key add anna --policy-file {}", empty.display()), 2, "empty.json is empty"),
+        (&store, 2, "exactly one line, with ACCESS_KEY:SECRET_KEY"),
         ("status", 2, "esker admin status"),
         ("website show photos", 2, "esker bucket website"),
     ] {

@@ -93,6 +93,7 @@ async fn a_small_disk_that_the_index_has_filled_is_emptied_and_takes_objects_aga
     let body = payload::bytes(7, OBJECT_BYTES);
     let stored = put_until_full(&server, &bucket.name, &body);
     assert!(stored.len() > 4000, "only {} objects fit: {}", stored.len(), server.logs());
+    esker_aws(&server, &["backup", &scratch_dir().path().to_string_lossy()]).success();
 
     let first = path_of(&bucket.name, &format!("object-{}", stored[0]));
     assert!(http::send(&server, Request::new("GET", &first)).body == body);
