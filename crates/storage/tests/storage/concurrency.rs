@@ -132,6 +132,28 @@ fn a_disk_that_hangs_leaves_threads_to_others() {
 }
 
 #[test]
+fn reads_that_hang_leave_threads_to_others() {
+    let crasher = Crasher::new(1);
+    let mut world = World::new(crasher.disk());
+    world.options.reads_max = 4;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().max_blocking_threads(8).enable_time().build().unwrap();
+    runtime.block_on(async {
+        let (store, _) = world.open();
+        assert_eq!(put(&store, 1, 10_000).await, Ok(10_000));
+        crasher.hang(true);
+        // One poll may not reach the disk: a lookup can take another thread first.
+        let reads = join_all((0..20).map(|_| read_all(&store, blob(1), 10_000)));
+        let hung = tokio::time::timeout(Duration::from_millis(200), reads).await.is_err();
+        let done = tokio::time::timeout(Duration::from_secs(30), tokio::task::spawn_blocking(|| ())).await;
+        crasher.hang(false);
+        assert!(hung, "the reads did not wait for the disk");
+        done.expect("a thread is left").unwrap();
+        read_all(&store, blob(1), 10_000).await.unwrap();
+    });
+}
+
+#[test]
 fn a_body_that_never_ends_is_given_up() {
     let (mut world, _) = World::simulated();
     world.options.put_time_max = Duration::from_millis(20);

@@ -93,14 +93,18 @@ impl Crasher {
         Image { disk, engine: replay(&log.events[..kept]), promised }
     }
 
-    /// From now on, or until it is no longer so, changes of the disk wait.
+    /// From now on, or until it is no longer so, reads and changes of the disk wait.
     pub(crate) fn hang(&self, hung: bool) {
         *self.hung.0.lock().unwrap() = hung;
         self.hung.1.notify_all();
     }
 
-    fn probe(&self) {
+    fn wait_while_hung(&self) {
         drop(self.hung.1.wait_while(self.hung.0.lock().unwrap(), |hung| *hung).unwrap());
+    }
+
+    fn probe(&self) {
+        self.wait_while_hung();
         let mut log = self.log.lock().unwrap();
         if log.one_in > 0 && self.random.chance(1, log.one_in) {
             let image = self.image(&log);
@@ -257,6 +261,7 @@ impl DiskFile for CrashFile {
     }
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> DiskResult<usize> {
+        self.0.wait_while_hung();
         self.1.read_at(buffer, offset)
     }
 
