@@ -30,19 +30,10 @@ impl Product {
             Some("AmazonS3") => Some(Product::Amazon),
             Some("Esker") => Some(Product::Esker),
             Some("SeaweedFS") => Some(Product::SeaweedFs),
-            _ if has_minio_ids(headers) => Some(Product::Minio),
             // MinIO names this owner whoever asks, also through a proxy.
             _ => (list.field("Owner/DisplayName") == "minio").then_some(Product::Minio),
         }
     }
-}
-
-/// Proxies pass these on, and refusals have them, too: MinIO's request id is a time in nanoseconds, and its host id a SHA-256.
-fn has_minio_ids(headers: &HeaderMap) -> bool {
-    [("x-amz-request-id", 16), ("x-amz-id-2", 64)].into_iter().all(|(name, digits)| {
-        let id = header(headers, name);
-        id.len() == digits && id.bytes().all(|byte| byte.is_ascii_hexdigit())
-    })
 }
 
 /// A bucket in the store's list.

@@ -20,26 +20,6 @@ async fn minio_is_recognized_behind_a_proxy_and_lists_creation_dates() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn minio_is_recognized_behind_a_proxy_without_its_list_of_buckets() {
-    for (host_id, expected) in [
-        ("5945f13cd5876510265f3f216e1a7e68a1fd71509c990667c5b0b1837821742d", Product::Minio),
-        ("WUXxPNWHZRAmXz8hbhp+aKH9cVCcmQZnxbCxg3ghdC1ZRfE81YdlECZfPyFuGn5o", Product::Other),
-    ] {
-        let (store, client) = Store::new(&[]);
-        store.answer_with(move |_| {
-            let mut reply = captured("minio no bucket");
-            for (name, value) in
-                [("server", "nginx"), ("x-amz-request-id", "18F6EF7945CD60CA"), ("x-amz-id-2", host_id)]
-            {
-                reply.headers_mut().insert(name, http::HeaderValue::from_static(value));
-            }
-            reply
-        });
-        assert_eq!(product(&client).await, Ok(expected));
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_missing_bucket_can_not_be_connected_to() {
     let (_, client) = Store::new(&[("", "minio no bucket")]);
     let error = S3Bucket::connect(client, "b").await.unwrap_err();
