@@ -132,7 +132,7 @@ fn servers_divide_the_free_space_of_one_file_system_unless_they_declare_otherwis
         cluster.node_mut(at).restart();
         await_sharers(&cluster, expected);
     }
-    for mistake in ["None", "a", "pool:", "pool: a"] {
+    for mistake in ["None", "a", "pool:", "pool: a", "pool:a,pool:b"] {
         let told = run(&mut cluster.node(1).command(&["server", "--space-sharing", mistake])).failure();
         assert!(told.contains("auto, none or pool:NAME"), "{mistake}: {told}");
     }

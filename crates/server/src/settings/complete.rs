@@ -120,16 +120,18 @@ impl SettingsSource {
 }
 
 fn space_sharing(given: Option<&str>) -> Result<SpaceSharing, SettingsError> {
-    let is_name = |name: &&str| !name.is_empty() && name.bytes().all(|b| b.is_ascii_graphic());
-    match given.unwrap_or("auto") {
-        "auto" => Ok(SpaceSharing::Detected),
-        "none" => Ok(SpaceSharing::Separate),
-        other => match other.strip_prefix("pool:").filter(is_name) {
-            Some(name) => Ok(SpaceSharing::Pool(name.to_owned())),
-            None => {
-                Err(invalid("space_sharing", "auto, none or pool:NAME, with an ASCII name without spaces"))
-            }
-        },
+    let is_name = |name: &str| {
+        !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b))
+    };
+    let given = given.unwrap_or("auto");
+    match (given, given.strip_prefix("pool:")) {
+        ("auto", _) => Ok(SpaceSharing::Detected),
+        ("none", _) => Ok(SpaceSharing::Separate),
+        (_, Some(name)) if is_name(name) => Ok(SpaceSharing::Pool(name.to_owned())),
+        _ => Err(invalid(
+            "space_sharing",
+            format!("{given:?} is not auto, none or pool:NAME, with a name of letters, digits and -._"),
+        )),
     }
 }
 

@@ -241,7 +241,7 @@ pub(crate) struct SettingsSource {
     #[serde(alias = "disk_reserve_bytes")]
     pub(super) disk_reserve: Option<Size>,
 
-    /// Which nodes divide their free space with this one: those on its file system (auto), none, as when each has a quota, or
+    /// Which nodes divide their free space with this one: those on its file system (auto), none, or
     /// also those that name the same pool [default: auto]
     #[arg(long, env = "ESKER_SPACE_SHARING", value_name = "auto|none|pool:NAME")]
     pub(super) space_sharing: Option<String>,
