@@ -1,6 +1,7 @@
 //! A bucket of an S3 store as a [`SourceBucket`], and the capabilities that are detected when connecting to it.
 
 use super::folder_walk::FolderWalk;
+use super::store::{product_by_list, resembles_minio};
 use super::walk::Walk;
 use super::{
     Attachments, Configuration, DataStream, Description, KeyStream, KeyVersions, NULL_ID, OpenUploads,
@@ -42,10 +43,9 @@ pub struct S3Bucket {
 }
 
 impl S3Bucket {
-    /// Checks that the bucket can be listed, and detects what the store supports, in at most five requests.
+    /// Checks that the bucket can be listed, and detects what the store supports, in at most six requests.
     pub async fn connect(client: Client, name: &str) -> Result<S3Bucket, SourceError> {
-        let product = product(&client).await?;
-        let style = list_style(&client, name, product).await?;
+        let (product, style) = detect(&client, name).await?;
         let mut bucket = S3Bucket {
             client,
             name: name.to_owned(),
@@ -90,23 +90,30 @@ impl S3Bucket {
     }
 }
 
-async fn list_style(client: &Client, bucket: &str, product: Product) -> Result<ListStyle, SourceError> {
+async fn detect(client: &Client, bucket: &str) -> Result<(Product, ListStyle), SourceError> {
+    let mut product = product(client).await?;
     let listing = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, "") };
-    let body = match client.send(listing.request()).await {
-        Ok(reply) => reply.into_body(),
-        Err(error) if error.status() == Some(StatusCode::NOT_IMPLEMENTED) => return Ok(ListStyle::Objects),
+    let (head, body) = match client.send(listing.request()).await {
+        Ok(reply) => reply.into_parts(),
+        Err(error) if error.status() == Some(StatusCode::NOT_IMPLEMENTED) => {
+            return Ok((product, ListStyle::Objects));
+        }
         Err(error) => return Err(SourceError::of("s3:ListBucketVersions", error)),
     };
+    if product == Product::Other && resembles_minio(&head.headers) {
+        product = product_by_list(client).await?;
+    }
     if is_object_list(&body) {
-        return Ok(ListStyle::Objects);
+        return Ok((product, ListStyle::Objects));
     }
     let page = Element::parse_reply(&body, "ListVersionsResult").map_err(|_| Error::unreadable(&body))?;
-    Ok(match product {
+    let style = match product {
         Product::SeaweedFs => ListStyle::Folders,
         // Behind a proxy, SeaweedFS can be recognized only by ignoring `encoding-type`. Its walk is right for other stores too.
         Product::Other if page.find("EncodingType").is_none() => ListStyle::Folders,
         _ => ListStyle::Versions,
-    })
+    };
+    Ok((product, style))
 }
 
 /// Some stores ignore a subresource that they don't know, and list the bucket's objects instead.

@@ -36,6 +36,14 @@ impl Product {
     }
 }
 
+/// Whether a reply has ids like MinIO's, which proxies pass on: a time in nanoseconds for the request, and a SHA-256 for the host.
+pub fn resembles_minio(headers: &HeaderMap) -> bool {
+    [("x-amz-request-id", 16), ("x-amz-id-2", 64)].into_iter().all(|(name, digits)| {
+        let id = header(headers, name);
+        id.len() == digits && id.bytes().all(|byte| byte.is_ascii_hexdigit())
+    })
+}
+
 /// A bucket in the store's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreBucket {
@@ -50,6 +58,14 @@ pub async fn product(client: &Client) -> Result<Product, SourceError> {
     let reply = client.exchange(Request::new(Method::GET, "/").query("max-buckets", 1)).await?;
     let list = Element::parse_reply(reply.body(), "ListAllMyBucketsResult").unwrap_or_default();
     Ok(Product::of(reply.headers(), &list).unwrap_or(Product::Other))
+}
+
+/// Identifies a store that resembles MinIO. Its policies differ from Amazon's, so either wrong guess could grant access.
+pub(super) async fn product_by_list(client: &Client) -> Result<Product, SourceError> {
+    let request = Request::new(Method::GET, "/").query("max-buckets", 1);
+    let listed = client.xml(request, "ListAllMyBucketsResult").await;
+    let list = listed.map_err(|error| SourceError::of("s3:ListAllMyBuckets", error))?;
+    Ok(Product::of(&HeaderMap::new(), &list).unwrap_or(Product::Other))
 }
 
 /// The buckets that the store lists for the client's credentials.

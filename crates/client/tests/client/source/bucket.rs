@@ -20,6 +20,36 @@ async fn minio_is_recognized_behind_a_proxy_and_lists_creation_dates() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_what_may_be_minio_behind_a_proxy_has_to_list_its_buckets() {
+    let (request, host) =
+        ("18F6EF7945CD60CA", "5945f13cd5876510265f3f216e1a7e68a1fd71509c990667c5b0b1837821742d");
+    for (values, expected) in [
+        (["nginx", request, host], None),
+        (["MinIO", request, host], Some(Product::Minio)),
+        (["nginx", request, request], Some(Product::Other)),
+        (["nginx", "TX8ZQ4W1N5JK0R2M", host], Some(Product::Other)),
+    ] {
+        let (store, client) = Store::new(&[]);
+        store.answer_with(move |request| {
+            let mut reply = if request.contains("max-buckets") {
+                captured("403 AccessDenied")
+            } else if request.contains("versions") {
+                http::Response::new("<ListVersionsResult></ListVersionsResult>".into())
+            } else {
+                captured("501 NotImplemented")
+            };
+            for (name, value) in ["server", "x-amz-request-id", "x-amz-id-2"].into_iter().zip(values) {
+                reply.headers_mut().insert(name, http::HeaderValue::from_static(value));
+            }
+            reply
+        });
+        let found = S3Bucket::connect(client, "b").await.map(|bucket| bucket.product());
+        assert!(matches!(found, Ok(_) | Err(SourceError::Denied { permission: "s3:ListAllMyBuckets", .. })));
+        assert_eq!(found.ok(), expected, "{values:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_missing_bucket_can_not_be_connected_to() {
     let (_, client) = Store::new(&[("", "minio no bucket")]);
     let error = S3Bucket::connect(client, "b").await.unwrap_err();

@@ -1,7 +1,7 @@
 //! Opens and checks a target that is another S3 store (changes 28).
 
 use crate::deliveries::Deliveries;
-use esker_client::source::Product;
+use esker_client::source::{Product, resembles_minio};
 use esker_client::{Client, Endpoint, Error, Keys, Method, Policy, Request};
 use esker_env::Backoff;
 use esker_index::records::{ExternalTarget, TargetKind};
@@ -10,7 +10,6 @@ use esker_s3::replication::REPLICA_HEADER;
 use esker_s3::xml::Element;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Target;
-use http::HeaderMap;
 use std::time::Duration;
 
 /// One attempt: `upload` retries, since only it can read a body again. The total leaves time for 5 GiB on a slow link.
@@ -88,7 +87,8 @@ pub(crate) async fn check(client: &Client, bucket: &str) -> Result<Product, Erro
     if let Some(product) = Product::of(reply.headers(), &Element::default()) {
         return Ok(product);
     }
-    if has_minio_ids(reply.headers()) {
+    // At worst, a wrong guess reports keys as failed that the store would have taken.
+    if resembles_minio(reply.headers()) {
         return Ok(Product::Minio);
     }
     let request = Request::new(Method::GET, "/").query("max-buckets", 1).timeout(CHECK_TIMEOUT);
@@ -96,17 +96,6 @@ pub(crate) async fn check(client: &Client, bucket: &str) -> Result<Product, Erro
         Err(error) if error.is_transient() => Err(error),
         list => Ok(Product::of(reply.headers(), &list.unwrap_or_default()).unwrap_or(Product::Other)),
     }
-}
-
-/// MinIO's request id is a time in nanoseconds, and its host id a SHA-256. Proxies pass both on.
-///
-/// A wrong guess only makes replication more careful. It is not part of [`Product::of`], since an import would misread policies.
-fn has_minio_ids(headers: &HeaderMap) -> bool {
-    [("x-amz-request-id", 16), ("x-amz-id-2", 64)].into_iter().all(|(name, digits)| {
-        headers
-            .get(name)
-            .is_some_and(|id| id.len() == digits && id.as_bytes().iter().all(u8::is_ascii_hexdigit))
-    })
 }
 
 /// Checks that a store knows the keys.
@@ -121,23 +110,6 @@ pub(crate) async fn check_keys(client: &Client) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn minio_is_recognized_by_the_form_of_both_its_ids() {
-        let (request, host) =
-            ("18F6EF7945CD60CA", "5945f13cd5876510265f3f216e1a7e68a1fd71509c990667c5b0b1837821742d");
-        let is_minio = |request: &str, host: &str| {
-            let ids = [("x-amz-request-id", request), ("x-amz-id-2", host)];
-            has_minio_ids(
-                &ids.into_iter().map(|(name, id)| (name.parse().unwrap(), id.parse().unwrap())).collect(),
-            )
-        };
-        assert!(is_minio(request, host));
-        assert!(!is_minio(request, request));
-        assert!(!is_minio(host, host));
-        assert!(!is_minio(request, &host.replace('f', "+")));
-        assert!(!has_minio_ids(&HeaderMap::new()));
-    }
 
     #[test]
     fn nothing_in_a_url_or_a_secret_is_dropped() {
