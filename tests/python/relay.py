@@ -16,8 +16,8 @@ class Relay(ThreadingHTTPServer):
 
     request_queue_size = 256
 
-    def __init__(self, source: Store) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, source: Store, handler: "type[Handler] | None" = None) -> None:
+        super().__init__(("127.0.0.1", 0), handler or Handler)
         self.source = source
         self.store = Store(f"http://127.0.0.1:{self.server_port}", source.access_key, source.secret_key)
         # BUCKET/KEY of each reply with object data.
@@ -88,7 +88,9 @@ class Handler(BaseHTTPRequestHandler):
             pass
 
     def relay(self) -> None:
-        reply = self.server.answer(self.command, self.path, dict(self.headers))
+        self.respond(self.server.answer(self.command, self.path, dict(self.headers)))
+
+    def respond(self, reply: Reply | None) -> None:
         if reply is None:
             self.close_connection = True
             return

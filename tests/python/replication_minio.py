@@ -9,8 +9,9 @@ from pathlib import Path
 
 from importing import esker
 from peers import KMS_KEY, Mc, minio
+from relay import Handler, Relay
 from replicating import EXISTING, add_target, put_rules, rule, settle, status
-from stores import Store, path_of
+from stores import Reply, Store, path_of
 
 ENCRYPTION = "x-amz-server-side-encryption"
 KMS_DEFAULT = (
@@ -123,9 +124,35 @@ def limited_user(far: Store) -> Store:
     return Store(far.url, "writer", "writer-secret")
 
 
+class Disguise(Handler):
+    """A proxy that passes writes on, replaces the Server header, and refuses the list of buckets, which would name MinIO."""
+
+    def forward(self) -> None:
+        body = self.rfile.read(int(self.headers.get("content-length", "0")))
+        if self.path.partition("?")[0] == "/":
+            reply = Reply(403, {}, b"<Error><Code>AccessDenied</Code></Error>")
+        else:
+            reply = self.server.source.exchange(self.command, self.path, body, dict(self.headers))
+        self.respond(Reply(reply.status, reply.headers | {"server": "nginx"}, reply.body))
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = forward
+
+
+def a_proxy_does_not_hide_minio(far: Store) -> None:
+    proxy = Relay(far, Disguise)
+    for store in [esker, far]:
+        store.create("proxied")
+    put_rules("proxied", add_target("proxy", proxy.store), rule("proxied"))
+    for key in ["a", "a/hidden"]:
+        esker.put("proxied", key, key)
+        assert completed(far, "proxied") == {"a"}
+    assert status("proxied", "a/hidden") == "FAILED"
+
+
 with minio() as started:
     root = add_target("root", started)
     no_key_harms_another(started, root)
+    a_proxy_does_not_hide_minio(started)
     a_scan_keeps_a_folder_rather_than_its_namesake(started, root)
     a_folder_counts_only_if_some_of_it_is_sent(started, root)
     copies_take_the_default_key(started, root, "kms")
