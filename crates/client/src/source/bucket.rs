@@ -7,7 +7,7 @@ use super::{
     Attachments, Configuration, DataStream, Description, KeyStream, KeyVersions, NULL_ID, OpenUploads,
     Product, SourceBucket, SourceError, SourceKey, SourceVersion, buckets, product,
 };
-use crate::{Client, Error, Fields as _, ListKind, Listing, Method, Request, StatusCode};
+use crate::{Client, Error, Fields as _, ListKind, Listing, Method, Refusal, Request, StatusCode};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_s3::xml::Element;
@@ -93,17 +93,16 @@ impl S3Bucket {
 async fn detect(client: &Client, bucket: &str) -> Result<(Product, ListStyle), SourceError> {
     let mut product = product(client).await?;
     let listing = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, "") };
-    let (head, body) = match client.send(listing.request()).await {
-        Ok(reply) => reply.into_parts(),
-        Err(error) if error.status() == Some(StatusCode::NOT_IMPLEMENTED) => {
-            return Ok((product, ListStyle::Objects));
-        }
-        Err(error) => return Err(SourceError::of("s3:ListBucketVersions", error)),
-    };
+    let (head, body) = client.exchange(listing.request()).await?.into_parts();
+    let lacks_versions = head.status == StatusCode::NOT_IMPLEMENTED;
+    if !head.status.is_success() && !lacks_versions {
+        let refusal = Refusal::parse(head.status, &head.headers, &body);
+        return Err(SourceError::of("s3:ListBucketVersions", Error::Refused(refusal)));
+    }
     if product == Product::Other && resembles_minio(&head.headers) {
         product = product_by_list(client).await?;
     }
-    if is_object_list(&body) {
+    if lacks_versions || is_object_list(&body) {
         return Ok((product, ListStyle::Objects));
     }
     let page = Element::parse_reply(&body, "ListVersionsResult").map_err(|_| Error::unreadable(&body))?;

@@ -23,17 +23,24 @@ async fn minio_is_recognized_behind_a_proxy_and_lists_creation_dates() {
 async fn only_what_may_be_minio_behind_a_proxy_has_to_list_its_buckets() {
     let (request, host) =
         ("18F6EF7945CD60CA", "5945f13cd5876510265f3f216e1a7e68a1fd71509c990667c5b0b1837821742d");
-    for (values, expected) in [
-        (["nginx", request, host], None),
-        (["MinIO", request, host], Some(Product::Minio)),
-        (["nginx", request, request], Some(Product::Other)),
-        (["nginx", "TX8ZQ4W1N5JK0R2M", host], Some(Product::Other)),
-    ] {
+    let cases = [
+        (["nginx", request, host], None, None),
+        (["nginx", request, host], Some("minio"), Some(Product::Minio)),
+        (["nginx", request, host], Some("anna"), Some(Product::Other)),
+        (["MinIO", request, host], None, Some(Product::Minio)),
+        (["nginx", request, request], None, Some(Product::Other)),
+        (["nginx", "TX8ZQ4W1N5JK0R2M", host], None, Some(Product::Other)),
+    ];
+    for ((values, owner, expected), lists_versions) in
+        cases.into_iter().flat_map(|it| [(it, true), (it, false)])
+    {
         let (store, client) = Store::new(&[]);
         store.answer_with(move |request| {
             let mut reply = if request.contains("max-buckets") {
-                captured("403 AccessDenied")
-            } else if request.contains("versions") {
+                let owner = owner.map(|name| format!("<Owner><DisplayName>{name}</DisplayName></Owner>"));
+                let list = owner.map(|it| format!("<ListAllMyBucketsResult>{it}</ListAllMyBucketsResult>"));
+                list.map_or_else(|| captured("403 AccessDenied"), |it| http::Response::new(it.into()))
+            } else if lists_versions && request.contains("versions") {
                 http::Response::new("<ListVersionsResult></ListVersionsResult>".into())
             } else {
                 captured("501 NotImplemented")
@@ -45,7 +52,7 @@ async fn only_what_may_be_minio_behind_a_proxy_has_to_list_its_buckets() {
         });
         let found = S3Bucket::connect(client, "b").await.map(|bucket| bucket.product());
         assert!(matches!(found, Ok(_) | Err(SourceError::Denied { permission: "s3:ListAllMyBuckets", .. })));
-        assert_eq!(found.ok(), expected, "{values:?}");
+        assert_eq!(found.ok(), expected, "{values:?} {owner:?} {lists_versions}");
     }
 }
 
