@@ -22,7 +22,7 @@ from importing import (
     run_import,
 )
 from peers import Mc, code_blocks, minio, other_esker, run
-from relay import Relay
+from relay import Disguise, Relay
 from stores import CA_FILE, Reply, Store, crc32, eventually, path_of
 
 CUSTOMER_KEY = bytes(range(32))
@@ -156,6 +156,17 @@ def a_bucket_stays_public_only_on_request(source: Store, bucket: str) -> None:
     run_import("finish", source, f"{bucket} --keep-public")
     assert Store(esker.url).ok("GET", f"/{bucket}/a").body == b"for everybody"
     assert Store(esker.url).send("PUT", f"/{bucket}/a", "by anybody").status == 403
+
+
+def a_policy_is_translated_behind_any_proxy(source: Store, bucket: str) -> None:
+    """import 31"""
+    source.put(bucket, "a", "for unsigned requests")
+    Mc(old=source)(f"anonymous set download old/{bucket}")
+    proxy = Relay(source, Disguise)
+    for verb in ["check", "copy", "finish"]:
+        assert "MinIO does not list" in run_import(verb, proxy.store, f"{bucket} --keep-public").output
+    statements = json.loads(esker.ok("GET", f"/{bucket}?policy").body)["Statement"]
+    assert statements and all("Anonymous" in str(it.get("Condition")) for it in statements), statements
 
 
 def settings_that_come_in_any_order_do_not_block_finish(source: Store, bucket: str) -> None:
@@ -329,6 +340,7 @@ CASES = [
     keys_that_the_list_hides_are_copied_when_they_are_named,
     settings_are_kept_and_extensions_are_reported,
     a_bucket_stays_public_only_on_request,
+    a_policy_is_translated_behind_any_proxy,
     settings_that_come_in_any_order_do_not_block_finish,
     encrypted_versions_are_not_stored_in_clear_unasked,
     finish_refuses_while_the_source_changes,

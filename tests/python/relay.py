@@ -108,3 +108,18 @@ class Handler(BaseHTTPRequestHandler):
 
     do_GET = do_HEAD = relay
     do_PUT = do_POST = do_DELETE = refuse
+
+
+class Disguise(Handler):
+    """A proxy that passes writes on, replaces the headers that reveal MinIO, and refuses the list of buckets, which would name it."""
+
+    def forward(self) -> None:
+        body = self.rfile.read(int(self.headers.get("content-length", "0")))
+        if self.path.partition("?")[0] == "/":
+            reply = Reply(403, {}, b"<Error><Code>AccessDenied</Code></Error>")
+        else:
+            reply = self.server.source.exchange(self.command, self.path, body, dict(self.headers))
+        hidden = dict.fromkeys(["server", "x-amz-request-id", "x-amz-id-2"], "proxy")
+        self.respond(Reply(reply.status, reply.headers | hidden, reply.body))
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = forward

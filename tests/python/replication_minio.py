@@ -9,9 +9,9 @@ from pathlib import Path
 
 from importing import esker
 from peers import KMS_KEY, Mc, minio
-from relay import Handler, Relay
+from relay import Disguise, Relay
 from replicating import EXISTING, add_target, put_rules, rule, settle, status
-from stores import Reply, Store, path_of
+from stores import Store, path_of
 
 ENCRYPTION = "x-amz-server-side-encryption"
 KMS_DEFAULT = (
@@ -122,20 +122,6 @@ def limited_user(far: Store) -> Store:
     for line in ["user add far writer writer-secret", "policy create far limited policy.json", "policy attach far limited --user writer"]:
         mc(f"admin {line}")
     return Store(far.url, "writer", "writer-secret")
-
-
-class Disguise(Handler):
-    """A proxy that passes writes on, replaces the Server header, and refuses the list of buckets, which would name MinIO."""
-
-    def forward(self) -> None:
-        body = self.rfile.read(int(self.headers.get("content-length", "0")))
-        if self.path.partition("?")[0] == "/":
-            reply = Reply(403, {}, b"<Error><Code>AccessDenied</Code></Error>")
-        else:
-            reply = self.server.source.exchange(self.command, self.path, body, dict(self.headers))
-        self.respond(Reply(reply.status, reply.headers | {"server": "nginx"}, reply.body))
-
-    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = forward
 
 
 def a_proxy_does_not_hide_minio(far: Store) -> None:

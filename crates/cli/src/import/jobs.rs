@@ -61,7 +61,7 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     if plan.action != Action::Verify
         && let Some(first) = buckets.first()
         && source.status_of(&cx.client, first).await.is_ok()
-        && source.may_be_minio().await
+        && source.may_be_minio(first).await
     {
         terminal::note(&format!("esker: note: {}", hidden_keys::NOTE));
     }

@@ -4,7 +4,7 @@ use crate::Error;
 use crate::location::whole_bucket;
 use clap::Args;
 use esker_client::api::import::{ImportRequest, ImportStatus};
-use esker_client::source::{Product, SourceError, buckets, product};
+use esker_client::source::{Product, S3Bucket, SourceError, buckets, product};
 use esker_client::{Client, Overrides, Policy, StatusCode, Target};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -137,9 +137,13 @@ impl Source {
     }
 
     /// True also if the source does not answer at once, since only the nodes need to reach it.
-    pub(super) async fn may_be_minio(&self) -> bool {
+    pub(super) async fn may_be_minio(&self, bucket: &str) -> bool {
         let client = self.client.clone().with_policy(Policy::once(PROBE_TIMEOUT));
-        matches!(product(&client).await, Ok(Product::Minio) | Err(_))
+        let found = match product(&client).await {
+            Ok(Product::Other) => S3Bucket::connect(client, bucket).await.map(|it| it.product()),
+            found => found,
+        };
+        matches!(found, Ok(Product::Minio) | Err(_))
     }
 
     /// A request with these options, and with keys that are valid now.

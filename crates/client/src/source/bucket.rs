@@ -1,13 +1,12 @@
 //! A bucket of an S3 store as a [`SourceBucket`], and the capabilities that are detected when connecting to it.
 
 use super::folder_walk::FolderWalk;
-use super::store::{product_by_list, resembles_minio};
 use super::walk::Walk;
 use super::{
     Attachments, Configuration, DataStream, Description, KeyStream, KeyVersions, NULL_ID, OpenUploads,
-    Product, SourceBucket, SourceError, SourceKey, SourceVersion, buckets, product,
+    Product, SourceBucket, SourceError, SourceKey, SourceVersion, buckets, probe_product, product,
 };
-use crate::{Client, Error, Fields as _, ListKind, Listing, Method, Refusal, Request, StatusCode};
+use crate::{Client, Error, Fields as _, ListKind, Listing, Method, Request, StatusCode};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_s3::xml::Element;
@@ -45,7 +44,16 @@ pub struct S3Bucket {
 impl S3Bucket {
     /// Checks that the bucket can be listed, and detects what the store supports, in at most six requests.
     pub async fn connect(client: Client, name: &str) -> Result<S3Bucket, SourceError> {
-        let (product, style) = detect(&client, name).await?;
+        let mut product = product(&client).await?;
+        let style = list_style(&client, name, product).await?;
+        if product == Product::Other {
+            let (kind, marker) = match style {
+                ListStyle::Objects => (ListKind::Objects, "start-after"),
+                _ => (ListKind::Versions, "key-marker"),
+            };
+            let listing = Listing { page_entries: Some(1), ..Listing::new(kind, name, "") };
+            product = probe_product(&client, listing.request(), marker).await?;
+        }
         let mut bucket = S3Bucket {
             client,
             name: name.to_owned(),
@@ -90,29 +98,23 @@ impl S3Bucket {
     }
 }
 
-async fn detect(client: &Client, bucket: &str) -> Result<(Product, ListStyle), SourceError> {
-    let mut product = product(client).await?;
+async fn list_style(client: &Client, bucket: &str, product: Product) -> Result<ListStyle, SourceError> {
     let listing = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, "") };
-    let (head, body) = client.exchange(listing.request()).await?.into_parts();
-    let lacks_versions = head.status == StatusCode::NOT_IMPLEMENTED;
-    if !head.status.is_success() && !lacks_versions {
-        let refusal = Refusal::parse(head.status, &head.headers, &body);
-        return Err(SourceError::of("s3:ListBucketVersions", Error::Refused(refusal)));
-    }
-    if product == Product::Other && resembles_minio(&head.headers) {
-        product = product_by_list(client).await?;
-    }
-    if lacks_versions || is_object_list(&body) {
-        return Ok((product, ListStyle::Objects));
+    let body = match client.send(listing.request()).await {
+        Ok(reply) => reply.into_body(),
+        Err(error) if error.status() == Some(StatusCode::NOT_IMPLEMENTED) => return Ok(ListStyle::Objects),
+        Err(error) => return Err(SourceError::of("s3:ListBucketVersions", error)),
+    };
+    if is_object_list(&body) {
+        return Ok(ListStyle::Objects);
     }
     let page = Element::parse_reply(&body, "ListVersionsResult").map_err(|_| Error::unreadable(&body))?;
-    let style = match product {
+    Ok(match product {
         Product::SeaweedFs => ListStyle::Folders,
         // Behind a proxy, SeaweedFS can be recognized only by ignoring `encoding-type`. Its walk is right for other stores too.
         Product::Other if page.find("EncodingType").is_none() => ListStyle::Folders,
         _ => ListStyle::Versions,
-    };
-    Ok((product, style))
+    })
 }
 
 /// Some stores ignore a subresource that they don't know, and list the bucket's objects instead.

@@ -22,7 +22,7 @@ pub use bucket::S3Bucket;
 pub use configuration::Configuration;
 pub use error::{Obstacle, SourceError};
 pub use history::KEY_VERSIONS_MAX;
-pub use store::{Product, StoreBucket, buckets, product, resembles_minio};
+pub use store::{Product, StoreBucket, buckets, probe_product, product};
 pub use uploads::{OpenUpload, OpenUploads};
 pub use version::{
     Attachments, Description, KeyVersions, NULL_ID, Parts, SourceEncryption, SourceKey, SourceVersion,

@@ -1,7 +1,7 @@
 //! The store as a whole: which product it is, and its buckets.
 
 use super::SourceError;
-use crate::{Client, Fields as _, ListedBucket, Method, Request};
+use crate::{Client, Error, Fields as _, ListedBucket, Method, Request};
 use esker_s3::times::parse_iso8601;
 use esker_s3::xml::Element;
 use esker_types::Timestamp;
@@ -36,14 +36,6 @@ impl Product {
     }
 }
 
-/// Whether a reply has ids like MinIO's, which proxies pass on: a time in nanoseconds for the request, and a SHA-256 for the host.
-pub fn resembles_minio(headers: &HeaderMap) -> bool {
-    [("x-amz-request-id", 16), ("x-amz-id-2", 64)].into_iter().all(|(name, digits)| {
-        let id = header(headers, name);
-        id.len() == digits && id.bytes().all(|byte| byte.is_ascii_hexdigit())
-    })
-}
-
 /// A bucket in the store's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreBucket {
@@ -53,19 +45,33 @@ pub struct StoreBucket {
     pub created: Option<Timestamp>,
 }
 
-/// Identifies the store. This needs no permission.
+/// Identifies the store by what it says of itself. This needs no permission.
 pub async fn product(client: &Client) -> Result<Product, SourceError> {
     let reply = client.exchange(Request::new(Method::GET, "/").query("max-buckets", 1)).await?;
     let list = Element::parse_reply(reply.body(), "ListAllMyBucketsResult").unwrap_or_default();
     Ok(Product::of(reply.headers(), &list).unwrap_or(Product::Other))
 }
 
-/// Identifies a store that resembles MinIO. Its policies differ from Amazon's, so either wrong guess could grant access.
-pub(super) async fn product_by_list(client: &Client) -> Result<Product, SourceError> {
-    let request = Request::new(Method::GET, "/").query("max-buckets", 1);
-    let listed = client.xml(request, "ListAllMyBucketsResult").await;
-    let list = listed.map_err(|error| SourceError::of("s3:ListAllMyBuckets", error))?;
-    Ok(Product::of(&HeaderMap::new(), &list).unwrap_or(Product::Other))
+/// Tells MinIO from other stores, whatever a proxy does to headers, by adding the parameter `marker` to a permitted list.
+///
+/// MinIO takes a marker for a path, and refuses `.` with an error code of its own. Any unclear reply is an error: MinIO reads policies
+/// differently from Amazon, so either wrong guess could grant access.
+pub async fn probe_product(client: &Client, list: Request, marker: &str) -> Result<Product, Error> {
+    let mut refusal = match client.send(list.query(marker, ".")).await {
+        Ok(_) => return Ok(Product::Other),
+        Err(Error::Refused(refusal)) if !refusal.is_transient() => refusal,
+        Err(error) => return Err(error),
+    };
+    match refusal.code.as_str() {
+        "XMinioInvalidResourceName" => Ok(Product::Minio),
+        "InvalidArgument" | "InvalidRequest" | "NotImplemented" => Ok(Product::Other),
+        _ => {
+            refusal.message += &format!(
+                " This list, with `{marker}=.`, identifies the store. A proxy must pass on either its reply or the Server header."
+            );
+            Err(Error::Refused(refusal))
+        }
+    }
 }
 
 /// The buckets that the store lists for the client's credentials.

@@ -60,6 +60,9 @@ struct Survey {
     findings: Findings,
     /// Why the rest is incomplete.
     error: Option<String>,
+    /// Behind a proxy, only a bucket's list may reveal it.
+    #[serde(skip)]
+    is_minio: bool,
 }
 
 impl Survey {
@@ -107,7 +110,8 @@ pub(super) async fn run(cx: &Context, source: &Source, options: &Options) -> Res
 
 fn report(source: &str, product: Product, surveys: &[Survey]) -> Report {
     let total = surveys.iter().fold(Size::default(), |total, survey| total.plus(survey.size));
-    let notes = Vec::from_iter((product == Product::Minio).then_some(hidden_keys::NOTE));
+    let is_minio = product == Product::Minio || surveys.iter().any(|survey| survey.is_minio);
+    let notes = Vec::from_iter(is_minio.then_some(hidden_keys::NOTE));
     let mut text = format!("\n{}: {}\n", counted(surveys.len() as u64, "bucket", "buckets"), total.text());
     text.extend(notes.iter().map(|note| format!("note: {note}\n")));
     let report =
@@ -130,6 +134,7 @@ impl Checker<'_> {
         self.check_name(&name, &mut survey.findings).await?;
         let connected = S3Bucket::connect(self.source.client.clone(), &name).await;
         let bucket = connected.map_err(|error| self.source.error(error))?;
+        survey.is_minio = bucket.product() == Product::Minio;
         survey.is_versioned = self.check_settings(&bucket, &name, &mut survey.findings).await?;
         let quota = self.options.quota(&name, &mut survey.findings);
         self.check_versions(&bucket, survey).await.map_err(|error| self.source.error(error))?;

@@ -20,39 +20,26 @@ async fn minio_is_recognized_behind_a_proxy_and_lists_creation_dates() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_what_may_be_minio_behind_a_proxy_has_to_list_its_buckets() {
-    let (request, host) =
-        ("18F6EF7945CD60CA", "5945f13cd5876510265f3f216e1a7e68a1fd71509c990667c5b0b1837821742d");
+async fn a_nameless_store_is_identified_by_a_list_and_never_guessed() {
     let cases = [
-        (["nginx", request, host], None, None),
-        (["nginx", request, host], Some("minio"), Some(Product::Minio)),
-        (["nginx", request, host], Some("anna"), Some(Product::Other)),
-        (["MinIO", request, host], None, Some(Product::Minio)),
-        (["nginx", request, request], None, Some(Product::Other)),
-        (["nginx", "TX8ZQ4W1N5JK0R2M", host], None, Some(Product::Other)),
+        ("400 XMinioInvalidResourceName", Some(Product::Minio)),
+        ("minio empty", Some(Product::Other)),
+        ("400 InvalidArgument", Some(Product::Other)),
+        ("400", None),
+        ("403 AccessDenied", None),
+        ("503", None),
     ];
-    for ((values, owner, expected), lists_versions) in
-        cases.into_iter().flat_map(|it| [(it, true), (it, false)])
-    {
-        let (store, client) = Store::new(&[]);
-        store.answer_with(move |request| {
-            let mut reply = if request.contains("max-buckets") {
-                let owner = owner.map(|name| format!("<Owner><DisplayName>{name}</DisplayName></Owner>"));
-                let list = owner.map(|it| format!("<ListAllMyBucketsResult>{it}</ListAllMyBucketsResult>"));
-                list.map_or_else(|| captured("403 AccessDenied"), |it| http::Response::new(it.into()))
-            } else if lists_versions && request.contains("versions") {
-                http::Response::new("<ListVersionsResult></ListVersionsResult>".into())
-            } else {
-                captured("501 NotImplemented")
-            };
-            for (name, value) in ["server", "x-amz-request-id", "x-amz-id-2"].into_iter().zip(values) {
-                reply.headers_mut().insert(name, http::HeaderValue::from_static(value));
-            }
-            reply
-        });
-        let found = S3Bucket::connect(client, "b").await.map(|bucket| bucket.product());
-        assert!(matches!(found, Ok(_) | Err(SourceError::Denied { permission: "s3:ListAllMyBuckets", .. })));
-        assert_eq!(found.ok(), expected, "{values:?} {owner:?} {lists_versions}");
+    for (marker, versions) in [("key-marker=.", "minio empty"), ("start-after=.", "501 NotImplemented")] {
+        for (reply, expected) in cases {
+            let (_store, client) = Store::new(&[
+                (marker, reply),
+                ("max-buckets", "403 AccessDenied"),
+                ("?versions", versions),
+                ("", "501 NotImplemented"),
+            ]);
+            let found = S3Bucket::connect(client, "b").await.map(|bucket| bucket.product());
+            assert_eq!(found.ok(), expected, "{marker} {reply}");
+        }
     }
 }
 

@@ -31,7 +31,7 @@ pub(super) fn refusal(product: Product, key: &str) -> Option<String> {
         return Some("The store may normalize this key as a path, and overwrite another object.".to_owned());
     }
     let reserved = match product {
-        // A proxy can make MinIO unrecognizable.
+        // An unknown store may be derived from MinIO.
         Product::Minio | Product::Other => segments.find(|segment| {
             matches!(*segment, "xl.meta" | "xl.meta.bkp" | "xl.json") || segment.ends_with("__XLDIR__")
         }),

@@ -1,7 +1,7 @@
 //! Opens and checks a target that is another S3 store (changes 28).
 
 use crate::deliveries::Deliveries;
-use esker_client::source::{Product, resembles_minio};
+use esker_client::source::{Product, probe_product, product};
 use esker_client::{Client, Endpoint, Error, Keys, Method, Policy, Request};
 use esker_env::Backoff;
 use esker_index::records::{ExternalTarget, TargetKind};
@@ -80,21 +80,18 @@ impl Deliveries {
 
 /// Lists a bucket, which comparing needs the right to do. The client also learns its region. Returns which store it is.
 pub(crate) async fn check(client: &Client, bucket: &str) -> Result<Product, Error> {
-    let request = Request::bucket(Method::GET, bucket).query("list-type", 2).query("max-keys", 1);
-    let request = request.query("encoding-type", "url").header(REPLICA_HEADER, "true").timeout(CHECK_TIMEOUT);
-    let reply = client.send(request).await?;
+    let list = || {
+        let request = Request::bucket(Method::GET, bucket).query("list-type", 2).query("max-keys", 1);
+        request.query("encoding-type", "url").header(REPLICA_HEADER, "true").timeout(CHECK_TIMEOUT)
+    };
+    let reply = client.send(list()).await?;
     Element::parse_reply(reply.body(), "ListBucketResult").map_err(|_| Error::unreadable(reply.body()))?;
     if let Some(product) = Product::of(reply.headers(), &Element::default()) {
         return Ok(product);
     }
-    // At worst, a wrong guess reports keys as failed that the store would have taken.
-    if resembles_minio(reply.headers()) {
-        return Ok(Product::Minio);
-    }
-    let request = Request::new(Method::GET, "/").query("max-buckets", 1).timeout(CHECK_TIMEOUT);
-    match client.xml(request, "ListAllMyBucketsResult").await {
-        Err(error) if error.is_transient() => Err(error),
-        list => Ok(Product::of(reply.headers(), &list.unwrap_or_default()).unwrap_or(Product::Other)),
+    match product(&client.clone().with_policy(Policy::once(CHECK_TIMEOUT))).await {
+        Ok(Product::Other) | Err(_) => probe_product(client, list(), "start-after").await,
+        Ok(known) => Ok(known),
     }
 }
 
