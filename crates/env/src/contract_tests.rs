@@ -124,7 +124,7 @@ fn reservations_and_holes_change_space_but_not_what_is_kept() {
         assert_eq!(file.len().unwrap(), 131_072);
         file.sync_data().unwrap();
         let before = file.allocated_bytes().unwrap();
-        assert!(before >= 131_072);
+        assert!(before >= if cfg!(target_os = "macos") { 65_536 } else { 131_072 });
         file.punch_hole(100, 32_768).unwrap();
         file.sync_data().unwrap();
         assert!(file.allocated_bytes().unwrap() <= before - 16_384);

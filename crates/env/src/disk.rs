@@ -113,8 +113,8 @@ pub trait DiskFile: Send + Sync + Debug {
     /// Makes a range read as zeros, and gives its whole blocks back to the file system. The length stays.
     fn punch_hole(&self, offset: u64, len: u64) -> DiskResult<()>;
 
-    /// Makes the file's bytes, and the length needed to read them, durable: `fdatasync`. After an error nothing
-    /// that was written since the last success may be trusted, and no later success changes that: Linux marks
+    /// Makes the file's bytes, and the length needed to read them, durable: `fdatasync`, or `F_FULLFSYNC` on macOS. After
+    /// an error nothing that was written since the last success may be trusted, and no later success changes that: Linux marks
     /// the pages clean.
     fn sync_data(&self) -> DiskResult<()>;
 }

@@ -18,44 +18,8 @@ pub struct Margin {
 /// copy-on-write file system writes beside them.
 const MARGIN_BYTES: u64 = 256 << 20;
 
-/// What statfs(2) calls them: `linux/magic.h`, and the file systems' own sources.
-const WITHOUT_RESERVATIONS: &[(u32, &str)] = &[
-    (0x2fc1_2fc1, "ZFS"),
-    (0x9123_683e, "btrfs"),
-    (0xca45_1a4e, "bcachefs"),
-    (0x794c_7630, "overlayfs"),
-    (0x6573_5546, "FUSE"),
-    (0x0000_6969, "NFS"),
-    (0xff53_4d42, "CIFS"),
-    (0xfe53_4d42, "SMB"),
-    (0x0102_1997, "9p"),
-    (0x00c3_6400, "Ceph"),
-];
-
 impl Margin {
-    /// The margin on a file system of this type, as statfs(2) gives it. None if it keeps reservations.
-    pub(crate) fn on(file_system_type: i64) -> Option<Margin> {
-        let found = WITHOUT_RESERVATIONS.iter().find(|(magic, _)| i64::from(*magic) == file_system_type);
-        found.map(|(_, name)| Margin { file_system: name, bytes: MARGIN_BYTES })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Types as `linux/magic.h` and OpenZFS have them; `stat -f -c '0x%t' PATH` prints them.
-    #[test]
-    fn file_systems_that_do_not_keep_reservations_get_a_margin() {
-        let names = |types: &[i64]| -> Vec<Option<&str>> {
-            types.iter().map(|it| Margin::on(*it).map(|margin| margin.file_system)).collect()
-        };
-        let (zfs, btrfs, overlay, nfs) = (0x2fc1_2fc1, 0x9123_683e, 0x794c_7630, 0x6969);
-        assert_eq!(
-            names(&[zfs, btrfs, overlay, nfs]),
-            [Some("ZFS"), Some("btrfs"), Some("overlayfs"), Some("NFS")]
-        );
-        let (ext4, xfs, tmpfs, f2fs) = (0xef53, 0x5846_5342, 0x0102_1994, 0xf2f5_2010);
-        assert_eq!(names(&[ext4, xfs, tmpfs, f2fs]), [None; 4]);
+    pub(crate) fn on(file_system: &'static str) -> Margin {
+        Margin { file_system, bytes: MARGIN_BYTES }
     }
 }

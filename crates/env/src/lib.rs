@@ -19,6 +19,7 @@ pub mod file_system;
 pub mod files;
 mod load;
 pub mod lookups;
+pub mod os;
 pub mod os_disk;
 pub mod privacy;
 pub mod random;

@@ -1,4 +1,4 @@
-//! The real disk: `std::fs`, and the Linux calls that it lacks.
+//! The real disk: `std::fs`, and [`os`] for what it lacks.
 #![expect(clippy::disallowed_methods, reason = "this is the seam that the bans point to")]
 
 use crate::disk::{
@@ -6,20 +6,15 @@ use crate::disk::{
     Permissions,
 };
 use crate::error::{DiskError, DiskOperation, DiskResult};
-use crate::file_system::Margin;
-use rustix::fs::{Advice, FallocateFlags, FlockOperation};
-use rustix::io::{Errno, ReadWriteFlags};
+use crate::os;
+use rustix::fs::FlockOperation;
+use rustix::io::Errno;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, IoSlice, IoSliceMut};
-use std::num::NonZero;
+use std::io::{self, IoSlice};
 use std::ops::Range;
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-const NO_RESERVATIONS: &str = "the file system can't reserve space for files, as Esker needs it to survive a full disk. Use a \
-                               local one, such as ext4 or XFS";
 
 /// The operating system's file systems.
 #[derive(Debug, Clone, Copy, Default)]
@@ -43,6 +38,8 @@ fn sync_existing_entry(dir: &Path) -> io::Result<()> {
         // We never create a directory in a parent that we can't sync, so this one is the operator's: a mount point in a
         // read-only image, for example.
         InvalidInput | PermissionDenied | ReadOnlyFilesystem | Unsupported => Ok(()),
+        // On macOS this is not `EOPNOTSUPP`.
+        _ if Errno::from_io_error(&error) == Some(Errno::NOTSUP) => Ok(()),
         _ => Err(error),
     })
 }
@@ -116,8 +113,7 @@ impl Disk for OsDisk {
 
     fn open(&self, path: &Path, mode: OpenMode) -> DiskResult<Arc<dyn DiskFile>> {
         let file = at(DiskOperation::Open, path, options(mode).open(path))?;
-        // Updating access times would turn reads into writes. Only the owner of the file may turn that off.
-        let _ = rustix::fs::fcntl_setfl(&file, rustix::fs::OFlags::NOATIME);
+        os::skip_access_times(&file);
         Ok(Arc::new(OsFile { file, path: path.to_owned() }))
     }
 
@@ -152,8 +148,8 @@ impl Disk for OsDisk {
 
     fn space(&self, path: &Path) -> DiskResult<DiskSpace> {
         let found = at(DiskOperation::Space, path, rustix::fs::statfs(path).map_err(io::Error::from))?;
-        let bytes = |blocks: u64| blocks.saturating_mul(u64::try_from(found.f_frsize).unwrap_or_default());
-        let margin = Margin::on(found.f_type);
+        let bytes = |blocks: u64| blocks.saturating_mul(os::block_bytes(&found));
+        let margin = os::margin(&found);
         Ok(DiskSpace {
             total_bytes: bytes(found.f_blocks),
             available_bytes: bytes(found.f_bavail).saturating_sub(margin.map_or(0, |margin| margin.bytes)),
@@ -192,14 +188,6 @@ impl OsFile {
     fn at<T>(&self, operation: DiskOperation, result: io::Result<T>) -> DiskResult<T> {
         at(operation, &self.path, result)
     }
-
-    fn advise(&self, range: Range<u64>, advice: Advice) {
-        // No length would mean the rest of the file.
-        if let Some(length) = NonZero::new(range.end.saturating_sub(range.start)) {
-            // Nothing depends on whether the advice is taken.
-            let _ = rustix::fs::fadvise(&self.file, range.start, Some(length), advice);
-        }
-    }
 }
 
 impl DiskFile for OsFile {
@@ -220,12 +208,8 @@ impl DiskFile for OsFile {
         Ok(filled)
     }
 
-    /// preadv2(2) with `RWF_NOWAIT`. File systems that don't know it say so, which is a "no" as well.
     fn read_cached_at(&self, buffer: &mut [u8], offset: u64) -> bool {
-        let length = buffer.len();
-        let read =
-            rustix::io::preadv2(&self.file, &mut [IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT);
-        read == Ok(length)
+        os::read_cached_at(&self.file, buffer, offset)
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()> {
@@ -236,24 +220,16 @@ impl DiskFile for OsFile {
         self.at(DiskOperation::Write, write_all_vectored(&self.file, parts, offset))
     }
 
-    /// Without one of its `WAIT` flags, sync_file_range(2) does not consume the error that the next sync must report.
-    #[allow(unsafe_code, reason = "rustix has no sync_file_range")]
     fn start_writeback(&self, range: Range<u64>) {
-        let length = range.end.saturating_sub(range.start);
-        if let (Ok(offset), Ok(length @ 1..)) = (range.start.try_into(), length.try_into()) {
-            // SAFETY: the call takes no pointers, and the descriptor is open as long as `self` lives.
-            unsafe {
-                libc::sync_file_range(self.file.as_raw_fd(), offset, length, libc::SYNC_FILE_RANGE_WRITE)
-            };
-        }
+        os::start_writeback(&self.file, range);
     }
 
     fn prefetch(&self, range: Range<u64>) {
-        self.advise(range, Advice::WillNeed);
+        os::prefetch(&self.file, range);
     }
 
     fn evict(&self, range: Range<u64>) {
-        self.advise(range, Advice::DontNeed);
+        os::evict(&self.file, range);
     }
 
     fn len(&self) -> DiskResult<u64> {
@@ -270,16 +246,11 @@ impl DiskFile for OsFile {
     }
 
     fn allocate(&self, offset: u64, len: u64, allocation: Allocation) -> DiskResult<()> {
-        let flags = match allocation {
-            Allocation::KeepLength => FallocateFlags::KEEP_SIZE,
-            Allocation::GrowLength => FallocateFlags::empty(),
-        };
-        self.at(DiskOperation::Allocate, fallocate(&self.file, flags, offset, len))
+        self.at(DiskOperation::Allocate, os::allocate(&self.file, offset, len, allocation))
     }
 
     fn punch_hole(&self, offset: u64, len: u64) -> DiskResult<()> {
-        let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-        self.at(DiskOperation::PunchHole, fallocate(&self.file, flags, offset, len))
+        self.at(DiskOperation::PunchHole, os::punch_hole(&self.file, offset, len))
     }
 
     fn sync_data(&self) -> DiskResult<()> {
@@ -287,23 +258,8 @@ impl DiskFile for OsFile {
     }
 }
 
-/// A file system that can't reserve space or free holes (NFS before 4.2, SMB, 9p, FAT) is refused: there a log would meet a full
-/// disk in the middle of a write.
-fn fallocate(file: &File, flags: FallocateFlags, offset: u64, len: u64) -> io::Result<()> {
-    if len == 0 {
-        return Ok(());
-    }
-    loop {
-        match rustix::fs::fallocate(file, flags, offset, len) {
-            Err(Errno::INTR) => {}
-            Err(Errno::OPNOTSUPP) => return Err(io::Error::new(io::ErrorKind::Unsupported, NO_RESERVATIONS)),
-            result => return result.map_err(io::Error::from),
-        }
-    }
-}
-
 fn write_all_vectored(file: &File, parts: &[IoSlice<'_>], mut offset: u64) -> io::Result<()> {
-    // Linux takes at most IOV_MAX = 1024 parts a call.
+    // Linux and macOS take at most IOV_MAX = 1024 parts a call.
     const PARTS_MAX: usize = 1024;
     let mut parts: Vec<IoSlice<'_>> = parts.to_vec();
     let mut rest = &mut parts[..];

@@ -15,12 +15,12 @@ pub fn write_privately() {
     rustix::process::umask(Mode::from_raw_mode(UMASK));
 }
 
-/// Keeps this process's memory out of core dumps, and from debuggers without privileges.
+/// Keeps this process's memory out of core dumps, and on Linux from debuggers without privileges.
 ///
 /// # Errors
 /// A sandbox forbids the system call.
 pub fn forbid_core_dumps() -> std::io::Result<()> {
-    Ok(rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?)
+    crate::os::forbid_core_dumps()
 }
 
 /// Whether every user of the machine can read a file. False if it can't be known.

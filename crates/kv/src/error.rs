@@ -137,7 +137,7 @@ impl KvError {
     pub(crate) fn of_stored_file(self) -> Self {
         match self {
             Self::Io { doing, source }
-                if source.kind() == io::ErrorKind::NotFound || crate::files::is_media_error(&source) =>
+                if source.kind() == io::ErrorKind::NotFound || esker_env::os::is_media_error(&source) =>
             {
                 Self::corruption(doing, source.to_string())
             }

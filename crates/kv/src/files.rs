@@ -4,22 +4,14 @@
 //! stand in for it. So this module, and no other one in this crate, uses `std::fs`.
 #![allow(clippy::disallowed_methods, reason = "engines write real files, so their helpers must too")]
 
-use rustix::fs::{Advice, SeekFrom};
-use rustix::io::Errno;
+use esker_env::os;
 use std::fs::{File, TryLockError};
 use std::io::{self, Read, Write};
-use std::num::NonZeroU64;
-use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 
 /// The unit of `st_blocks`, whatever the file system's block size (POSIX leaves it open; Linux fixes it).
 const STAT_BLOCK_BYTES: u64 = 512;
-
-/// Whether the device or the file system reports that stored bytes are lost: a bad sector, or a failed checksum.
-pub(crate) fn is_media_error(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::BADMSG | Errno::UCLEAN))
-}
 
 /// Makes a file's content, or a directory's entries, durable.
 pub(crate) fn sync(path: &Path) -> io::Result<()> {
@@ -42,14 +34,6 @@ pub(crate) fn open(path: &Path) -> io::Result<Option<File>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-/// Asks the system to write these bytes of a file to the disk soon, and waits for nothing.
-pub(crate) fn write_out(file: &File, bytes: Range<u64>) -> io::Result<()> {
-    // Linux begins to write what is dirty there before it drops what is clean: mm/fadvise.c. What is being written stays in
-    // memory. Its call for this alone, `sync_file_range`, has no safe binding.
-    let length = NonZeroU64::new(bytes.end.saturating_sub(bytes.start));
-    Ok(rustix::fs::fadvise(file, bytes.start, length, Advice::DontNeed)?)
 }
 
 /// Creates the directory with its parents; its own entry is durable on return.
@@ -104,14 +88,8 @@ pub(crate) fn write_again(path: &Path) -> io::Result<()> {
 pub(crate) fn is_zero_from(file: &File, mut at: u64) -> io::Result<bool> {
     let mut buffer = vec![0; 1 << 16];
     loop {
-        // Passes over space that was never written.
-        match rustix::fs::seek(file, SeekFrom::Data(at)) {
-            Ok(data) => at = data,
-            Err(Errno::NXIO) => return Ok(true),
-            // A file system that doesn't know of such space.
-            Err(Errno::INVAL) => {}
-            Err(error) => return Err(error.into()),
-        }
+        let Some(data) = os::skip_hole(file, at)? else { return Ok(true) };
+        at = data;
         let read = file.read_at(&mut buffer, at)?;
         if read == 0 || buffer[..read].iter().any(|byte| *byte != 0) {
             return Ok(read == 0);

@@ -42,6 +42,7 @@ macro_rules! steps {
         $step!($f, $first + 3, ($from + 3 * $by) % 16, $s3);
     };
 }
+#[cfg(target_arch = "x86_64")]
 pub(super) use steps;
 
 /// Takes blocks into a state.

@@ -78,13 +78,14 @@ impl Run<'_> {
         let random = spread(number.into()) >> 32;
         let read = format!("/bench/read-{}", random / 10 % OBJECTS);
         let deleted = || self.written.borrow_mut().pop_front();
+        let put = || self.put(format!("/bench/{:016x}", spread(number.into())));
         match random % 10 {
             0..5 => Call::get(read),
             5..7 => Call::new(Method::HEAD, read),
-            7 if let Some((path, id)) = deleted() => {
+            7 => deleted().map_or_else(put, |(path, id)| {
                 Call::new(Method::DELETE, path).query(format!("versionId={id}"))
-            }
-            _ => self.put(format!("/bench/{:016x}", spread(number.into()))),
+            }),
+            _ => put(),
         }
     }
 

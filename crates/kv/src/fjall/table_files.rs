@@ -48,7 +48,7 @@ pub(super) fn unreadable(path: &Path, error: io::Error) -> KvError {
     match error.kind() {
         io::ErrorKind::NotFound => corrupt_file(path, "is missing"),
         io::ErrorKind::UnexpectedEof => corrupt_file(path, "is truncated"),
-        _ if files::is_media_error(&error) => corrupt_file(path, &format!("is unreadable: {error}")),
+        _ if esker_env::os::is_media_error(&error) => corrupt_file(path, &format!("is unreadable: {error}")),
         _ => KvError::io(format!("read {}", path.display()), error),
     }
 }

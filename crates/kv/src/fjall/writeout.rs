@@ -122,7 +122,7 @@ impl Table {
         }
         let whole = length - length % PAGE_BYTES;
         if whole >= self.written + STEP_BYTES {
-            if files::write_out(file, self.written..whole).is_err() {
+            if esker_env::os::write_out(file, self.written..whole).is_err() {
                 return false;
             }
             self.written = whole;

@@ -2,13 +2,13 @@
 
 use super::load::{Collected, Lane, Load};
 use super::site::Site;
-use super::timer::Timer;
 use super::worker::{Worker, Written};
 use super::{Components, Event, Observer, RunError};
 use crate::plan::spread;
 use crate::record::Tally;
 use crate::report::lines::{Line, Reason, Second};
 use esker_env::SeededRandom;
+use esker_env::os::Timer;
 use futures::future::join_all;
 use std::sync::Arc;
 use std::thread;

@@ -8,7 +8,6 @@ mod read_back;
 mod settings;
 mod site;
 mod steps;
-mod timer;
 mod worker;
 
 pub use settings::{Contradiction, Credentials, Keep, Settings, Verify};

@@ -2,11 +2,11 @@
 
 use super::load::{Lane, Load};
 use super::steps::State;
-use super::timer::Timer;
 use crate::client::{Call, Connection, Reply, Take};
 use crate::plan::schedule::Turn;
 use crate::plan::{Kind, spread};
 use crate::record::Failure;
+use esker_env::os::Timer;
 use esker_env::{Random, SeededRandom};
 use std::sync::Arc;
 use std::time::Duration;

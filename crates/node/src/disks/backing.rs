@@ -3,8 +3,8 @@
 //! It reads only `mountinfo` and sysfs: containers and the systemd unit have both, but no block devices in `/dev`.
 
 use crate::settings::{DataDirs, SpaceSharing};
+use esker_env::os::device_number;
 use esker_env::{Disk, DiskSpace, OpenMode};
-use rustix::fs::{major, minor};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ pub struct Backing {
 impl Backing {
     /// Looks up a path without links, which has the device number `file_system`.
     pub(super) fn of(disk: &dyn Disk, path: &Path, file_system: u64) -> Backing {
-        let number = format!("{}:{}", major(file_system), minor(file_system));
+        let number = device_number(file_system);
         let mounts = read_text(disk, "/proc/self/mountinfo", MOUNTS_BYTES_MAX).unwrap_or_default();
         let mount =
             Mount::find(&mounts, path, &number).unwrap_or(Mount { number: &number, ..Mount::default() });
@@ -82,7 +82,7 @@ pub(crate) fn space_pools(disk: &dyn Disk, dirs: &DataDirs, host: &str, sharing:
 }
 
 fn pool_name(machine: &str, mounts: &str, path: &Path, space: DiskSpace) -> String {
-    let number = format!("{}:{}", major(space.file_system), minor(space.file_system));
+    let number = device_number(space.file_system);
     let mount = Mount::find(mounts, path, &number).unwrap_or(Mount { number: &number, ..Mount::default() });
     match mount.kind {
         // Each container has its own, which shows only the size of the file system below.
@@ -230,6 +230,7 @@ fn read_text(disk: &dyn Disk, path: &str, bytes_max: usize) -> Option<String> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
     use esker_env::{Permissions, SimDisk, write_atomically};

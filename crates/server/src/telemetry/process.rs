@@ -89,6 +89,11 @@ mod tests {
         let stat = Stat { threads: 17, started_ticks: 4242, virtual_bytes: 1 << 20, resident_pages: 300 };
         assert_eq!(Stat::parse(line), Some(stat));
         assert_eq!(Stat::parse("7 (x) S 1"), None);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_running_process_is_found() {
         assert!(Stat::read().is_some_and(|own| own.threads > 0 && own.resident_pages > 0));
         assert!(boot_time().is_some_and(|boot| boot > 1_577_836_800), "after 2020");
     }

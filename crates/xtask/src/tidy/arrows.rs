@@ -23,7 +23,7 @@ const ARROWS: &[Arrows] = &[
     Arrows { package: "esker-md5", normal: &[], dev: &[] },
     Arrows { package: "esker-index", normal: &["esker-seal", "esker-types"], dev: &["esker-kv"] },
     Arrows { package: "esker-durability", normal: &["esker-types"], dev: &[] },
-    Arrows { package: "esker-kv", normal: &["esker-metric"], dev: &[] },
+    Arrows { package: "esker-kv", normal: &["esker-env", "esker-metric"], dev: &[] },
     Arrows { package: "esker-metric", normal: &[], dev: &[] },
     Arrows { package: "esker-tls", normal: &["esker-env", "esker-types"], dev: &[] },
     Arrows {

@@ -10,10 +10,12 @@ use std::time::Duration;
 use tokio::io::unix::AsyncFd;
 
 /// A timer of the kernel.
-pub(super) struct Timer(AsyncFd<OwnedFd>);
+#[derive(Debug)]
+pub struct Timer(AsyncFd<OwnedFd>);
 
 impl Timer {
-    pub(super) fn new() -> io::Result<Timer> {
+    /// Must be called inside a runtime.
+    pub fn new() -> io::Result<Timer> {
         let flags = TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC;
         let timer = timerfd_create(TimerfdClockId::Monotonic, flags)?;
         #[expect(
@@ -25,7 +27,7 @@ impl Timer {
     }
 
     /// Waits for so long.
-    pub(super) async fn wait(&mut self, duration: Duration) -> io::Result<()> {
+    pub async fn wait(&mut self, duration: Duration) -> io::Result<()> {
         let value = Timespec {
             tv_sec: i64::try_from(duration.as_secs()).unwrap_or(i64::MAX),
             // Zero would disarm it.
@@ -47,7 +49,7 @@ impl Timer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_env::{Clock as _, SystemClock};
+    use crate::{Clock as _, SystemClock};
 
     #[tokio::test]
     async fn it_never_ends_too_soon_and_can_be_used_again() {
