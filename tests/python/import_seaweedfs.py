@@ -4,7 +4,7 @@ import random
 
 from importing import MIB, assert_alike, is_filling, outcome, run_import
 from peers import seaweedfs
-from relay import Relay
+from relay import Disguise, Relay
 
 with seaweedfs() as source:
     relay = Relay(source)
@@ -18,6 +18,7 @@ with seaweedfs() as source:
     source.ok("DELETE", "/weed/a0")
     source.upload("weed", "parts", {1: random.Random(1).randbytes(5 * MIB), 2: b"end"})
 
+    assert "MinIO" not in run_import("check", Relay(source, Disguise).store, "weed").output
     run_import("copy", relay.store, "")
     relay.reads.clear()
     assert outcome("copy", relay.store, "weed")["changed"] == 0 and relay.reads == [], relay.reads

@@ -47,15 +47,15 @@ pub struct StoreBucket {
 
 /// Identifies the store by what it says of itself. This needs no permission.
 pub async fn product(client: &Client) -> Result<Product, SourceError> {
-    let reply = client.exchange(Request::new(Method::GET, "/").query("max-buckets", 1)).await?;
+    let reply = client.exchange(first_bucket()).await?;
     let list = Element::parse_reply(reply.body(), "ListAllMyBucketsResult").unwrap_or_default();
     Ok(Product::of(reply.headers(), &list).unwrap_or(Product::Other))
 }
 
 /// Tells MinIO from other stores, whatever a proxy does to headers, by adding the parameter `marker` to a permitted list.
 ///
-/// MinIO takes a marker for a path, and refuses `.` with an error code of its own. Any unclear reply is an error: MinIO reads policies
-/// differently from Amazon, so either wrong guess could grant access.
+/// MinIO takes a marker for a path, and refuses `.` with an error code of its own. After an unclear reply, the list of buckets
+/// must tell: MinIO reads policies differently from Amazon, so either wrong guess could grant access.
 pub async fn probe_product(client: &Client, list: Request, marker: &str) -> Result<Product, Error> {
     let mut refusal = match client.send(list.query(marker, ".")).await {
         Ok(_) => return Ok(Product::Other),
@@ -63,15 +63,25 @@ pub async fn probe_product(client: &Client, list: Request, marker: &str) -> Resu
         Err(error) => return Err(error),
     };
     match refusal.code.as_str() {
-        "XMinioInvalidResourceName" => Ok(Product::Minio),
-        "InvalidArgument" | "InvalidRequest" | "NotImplemented" => Ok(Product::Other),
-        _ => {
+        "XMinioInvalidResourceName" => return Ok(Product::Minio),
+        "InvalidArgument" | "InvalidRequest" | "NotImplemented" => return Ok(Product::Other),
+        _ => {}
+    }
+    match client.xml(first_bucket(), "ListAllMyBucketsResult").await {
+        Ok(list) => Ok(Product::of(&HeaderMap::new(), &list).unwrap_or(Product::Other)),
+        Err(error) if error.is_transient() => Err(error),
+        Err(_) => {
             refusal.message += &format!(
-                " This list, with `{marker}=.`, identifies the store. A proxy must pass on either its reply or the Server header."
+                " Esker identifies the store by a list with `{marker}=.`. Let that request and its reply pass any proxy, or grant \
+                 s3:ListAllMyBuckets."
             );
             Err(Error::Refused(refusal))
         }
     }
+}
+
+fn first_bucket() -> Request {
+    Request::new(Method::GET, "/").query("max-buckets", 1)
 }
 
 /// The buckets that the store lists for the client's credentials.

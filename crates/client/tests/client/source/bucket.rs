@@ -3,8 +3,9 @@
 use super::{Store, captured, minio, seaweed, version};
 use esker_client::source::losses::lost_uploads;
 use esker_client::source::{
-    Configuration, Product, S3Bucket, SourceBucket as _, SourceError, buckets, product,
+    Configuration, Product, S3Bucket, SourceBucket as _, SourceError, buckets, probe_product, product,
 };
+use esker_client::{Method, Request};
 
 #[tokio::test(start_paused = true)]
 async fn minio_is_recognized_behind_a_proxy_and_lists_creation_dates() {
@@ -40,6 +41,20 @@ async fn a_nameless_store_is_identified_by_a_list_and_never_guessed() {
             let found = S3Bucket::connect(client, "b").await.map(|bucket| bucket.product());
             assert_eq!(found.ok(), expected, "{marker} {reply}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_list_of_buckets_tells_if_the_probe_is_blocked() {
+    for (owner, expected) in [("minio", Product::Minio), ("anna", Product::Other)] {
+        let (store, client) = Store::new(&[]);
+        store.answer_with(move |request| {
+            let owner = format!("<Owner><DisplayName>{owner}</DisplayName></Owner>");
+            let list = format!("<ListAllMyBucketsResult>{owner}</ListAllMyBucketsResult>");
+            if request.contains("max-buckets") { http::Response::new(list.into()) } else { captured("403") }
+        });
+        let found = probe_product(&client, Request::bucket(Method::GET, "b"), "marker").await;
+        assert_eq!(found, Ok(expected));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Opens and checks a target that is another S3 store (changes 28).
 
 use crate::deliveries::Deliveries;
-use esker_client::source::{Product, probe_product, product};
+use esker_client::source::{Product, probe_product};
 use esker_client::{Client, Endpoint, Error, Keys, Method, Policy, Request};
 use esker_env::Backoff;
 use esker_index::records::{ExternalTarget, TargetKind};
@@ -89,10 +89,7 @@ pub(crate) async fn check(client: &Client, bucket: &str) -> Result<Product, Erro
     if let Some(product) = Product::of(reply.headers(), &Element::default()) {
         return Ok(product);
     }
-    match product(&client.clone().with_policy(Policy::once(CHECK_TIMEOUT))).await {
-        Ok(Product::Other) | Err(_) => probe_product(client, list(), "start-after").await,
-        Ok(known) => Ok(known),
-    }
+    probe_product(&client.clone().with_policy(Policy::once(CHECK_TIMEOUT)), list(), "start-after").await
 }
 
 /// Checks that a store knows the keys.
