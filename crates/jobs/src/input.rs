@@ -19,7 +19,7 @@ impl JobInput {
     /// None if the call takes no JSON.
     pub fn parse(call: Call, body: &[u8]) -> Option<Result<JobInput, S3Error>> {
         let goal = match call {
-            Call::AddTarget => return Some(parse_body(body).map(JobInput::Target)),
+            Call::AddTarget | Call::CheckTarget => return Some(parse_body(body).map(JobInput::Target)),
             Call::StartImportCopy => Goal::Copy,
             Call::StartImportVerify => Goal::Verify,
             Call::StartImportFinish => Goal::Finish,

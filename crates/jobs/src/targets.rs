@@ -5,7 +5,8 @@ use crate::request::{bucket_name, flag, required};
 use esker_access::AccountId;
 use esker_client::api::Call;
 use esker_client::api::targets::{
-    Delivery, DeliveryState, EventFormat, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList,
+    Delivery, DeliveryState, EventFormat, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetCheck,
+    TargetList,
 };
 use esker_index::command::TargetChange;
 use esker_index::query::DeliveryStatus;
@@ -42,7 +43,8 @@ pub(crate) async fn answer(
     audited(|notes| notes.resource = Some(format!("{action} {id}")));
     let mut skipped = None;
     match call {
-        Call::AddTarget => add(cx, &id, body).await?,
+        Call::AddTarget => add(cx, call, &id, body).await.map(drop)?,
+        Call::CheckTarget => return call.reply(&add(cx, call, &id, body).await?),
         Call::TestTarget if is_store(cx.objects.target(&id).await?.as_ref()) => {
             cx.deliveries.check_store(&id, None).await?;
         }
@@ -86,7 +88,9 @@ fn target_of(status: &DeliveryStatus) -> &str {
     DeliveryRecord::split_name(&status.target).0
 }
 
-async fn add(Context { objects, deliveries }: Context<'_>, id: &str, body: &[u8]) -> Result<(), S3Error> {
+/// For `CheckTarget` it stops short of the commit.
+async fn add(cx: Context<'_>, call: Call, id: &str, body: &[u8]) -> Result<TargetCheck, S3Error> {
+    let Context { objects, deliveries } = cx;
     let (account, name) = id.split_once(':').unwrap_or_default();
     if objects.identities.refreshed().await?.account_by_owner(account).is_none() {
         return Err(no_such_account(account));
@@ -99,10 +103,12 @@ async fn add(Context { objects, deliveries }: Context<'_>, id: &str, body: &[u8]
         false => esker_sinks::open(&target, Arc::clone(&objects.clock)).map(drop).map_err(|error| error.0),
     };
     let existing = objects.target(id).await?;
+    let mut unchanged = false;
     let checked = match existing.as_ref().map(|record| &record.kind) {
         Some(TargetKind::External(old))
             if objects.target_secret(old).is_ok_and(|old| old == target.secret) =>
         {
+            unchanged = old.url == target.url && old.ca == target.ca;
             checked
         }
         _ => esker_sinks::check_new_secret(&target).map_err(|error| error.0).and(checked),
@@ -129,10 +135,13 @@ async fn add(Context { objects, deliveries }: Context<'_>, id: &str, body: &[u8]
             return Err(conflict(format!("The account has a queue called {name}. Choose another name.")));
         }
     };
-    audited(|notes| notes.resource = Some(format!("{verb} {id} {hosts}")));
-    objects
-        .change_target_with(id, change, TargetOptions { has_minio_format, ..TargetOptions::default() })
-        .await
+    if call == Call::AddTarget {
+        audited(|notes| notes.resource = Some(format!("{verb} {id} {hosts}")));
+        objects
+            .change_target_with(id, change, TargetOptions { has_minio_format, ..TargetOptions::default() })
+            .await?;
+    }
+    Ok(TargetCheck { unchanged: unchanged && has_minio_format == had_minio_format })
 }
 
 pub(crate) fn parse_body(body: &[u8]) -> Result<NewTarget, S3Error> {
@@ -248,17 +257,41 @@ fn describe(objects: &Objects, id: &str, record: Option<TargetRecord>) -> Target
         }
         Some(TargetKind::External(store)) if store.is_store() => {
             let arn = format!("arn:aws:iam::{account}:role/{name}");
-            Target { kind: STORE.to_owned(), arn, url: Some(store.url), has_secret: true, ..missing }
+            Target {
+                kind: STORE.to_owned(),
+                arn,
+                url: Some(store.url),
+                ca: store.ca.map(without_keys),
+                has_secret: true,
+                ..missing
+            }
         }
-        Some(TargetKind::External(ExternalTarget { mut url, secret, .. })) => {
+        Some(TargetKind::External(ExternalTarget { mut url, secret, ca })) => {
             let kind = esker_sinks::kind(&url).unwrap_or("unknown");
             // Only AMQP's query is known to hold no token.
-            if let Some(query) = url.find(['?', '#']).filter(|_| kind != "amqp") {
-                url.truncate(query);
+            let query = url.find(['?', '#']).filter(|_| kind != "amqp");
+            url.truncate(query.unwrap_or(url.len()));
+            Target {
+                kind: kind.to_owned(),
+                url: Some(url),
+                has_hidden_query: query.is_some(),
+                ca: ca.map(without_keys),
+                has_secret: secret.is_some(),
+                format,
+                ..missing
             }
-            Target { kind: kind.to_owned(), url: Some(url), has_secret: secret.is_some(), format, ..missing }
         }
     }
+}
+
+/// A CA file that came through the API may be a combined one.
+fn without_keys(pem: String) -> String {
+    if !pem.contains("PRIVATE KEY") {
+        return pem;
+    }
+    let bodies =
+        pem.split("-----BEGIN CERTIFICATE-----").skip(1).filter_map(|rest| rest.split("-----").next());
+    bodies.map(|body| format!("-----BEGIN CERTIFICATE-----{body}-----END CERTIFICATE-----\n")).collect()
 }
 
 fn delivery(status: &DeliveryStatus, now: Timestamp) -> Delivery {

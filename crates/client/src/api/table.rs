@@ -10,7 +10,7 @@ use super::jobs::{Job, JobPage};
 use super::mirrors::{Dismissed, Mirror, MirrorList, SourceBuckets};
 use super::row::Permission::{Any, ByResource, Root};
 use super::row::{Area, Input, Row};
-use super::targets::{Target, TargetList};
+use super::targets::{Target, TargetCheck, TargetList};
 use super::{AccountUsage, KeyList, KeyStep};
 use bytes::Bytes;
 use esker_access::Action::*;
@@ -141,6 +141,8 @@ calls! {
         ListTargets: GET "Targets?action=list" "[name] [account]" -> TargetList, Strict, Any(&[ManageTargets]), One;
         /// Adds a target. The JSON body has `url`, and optionally `secret`, `ca` and `replace`.
         AddTarget: POST "Targets?action=add" "name [account]" -> Target, Body, Any(&[ManageTargets]), One;
+        /// Validates the body of `add` and compares it with the stored target. It changes nothing.
+        CheckTarget: POST "Targets?action=check" "name [account]" -> TargetCheck, Body, Any(&[ManageTargets]), One;
         /// Sends a test event, or checks a store's keys.
         TestTarget: POST "Targets?action=test" "name [account]" -> Target, Strict, Any(&[ManageTargets]), One;
         /// Drops a bucket's failing event, or its whole backlog.

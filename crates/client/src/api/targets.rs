@@ -31,6 +31,12 @@ pub struct Target {
     pub kind: String,
     /// The address of an external target. A webhook's query is left out, because it may hold a token.
     pub url: Option<String>,
+    /// Whether a part of its address is left out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_hidden_query: bool,
+    /// The CA certificates that are trusted for it, in PEM.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca: Option<String>,
     /// Whether it has a secret.
     pub has_secret: bool,
     /// The format of its events, unless that is S3's.
@@ -140,6 +146,13 @@ pub struct NewTarget {
     pub format: Option<EventFormat>,
 }
 
+/// The reply to `check`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct TargetCheck {
+    /// Whether the target exists with this URL, secret, CA and format.
+    pub unchanged: bool,
+}
+
 /// Which target is meant.
 #[derive(Clone, Copy, Debug)]
 pub struct TargetName<'a> {
@@ -174,6 +187,12 @@ impl Client {
     /// Adds an external target, without contacting it.
     pub async fn add_target(&self, name: TargetName<'_>, new: &NewTarget) -> Result<Target, Error> {
         self.target_call(name.request(Call::AddTarget).body(serde_json::json!(new).to_string())).await
+    }
+
+    /// Fails as [`Client::add_target`] would, but changes nothing.
+    pub async fn check_target(&self, name: TargetName<'_>, new: &NewTarget) -> Result<TargetCheck, Error> {
+        let request = name.request(Call::CheckTarget).body(serde_json::json!(new).to_string());
+        self.target_call(request.repeatable()).await
     }
 
     /// Has the server send a test event, and waits until the target confirms it.
