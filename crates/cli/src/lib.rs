@@ -11,6 +11,7 @@ mod bucket;
 mod ca_file;
 mod changes;
 mod context;
+pub mod declaration;
 mod error;
 mod follow;
 pub mod format;
@@ -114,6 +115,12 @@ pub enum Command {
     /// Copies buckets with their history, and users, from MinIO or another S3 store
     #[command(after_help = import::HELP)]
     Import(Box<Group<import::ImportCommand>>),
+    /// Prints buckets, users and their settings as a TOML file
+    #[command(after_help = declaration::command::HELP)]
+    Export(Box<Invocation<declaration::command::Export>>),
+    /// Establishes the buckets, users and settings that a TOML file declares
+    #[command(after_help = declaration::command::HELP)]
+    Apply(Box<Invocation<declaration::command::Apply>>),
     /// Puts a load on any S3 endpoint and reports how it was answered
     #[command(after_help = bench::HELP)]
     Bench(Box<bench::Bench>),
@@ -146,6 +153,8 @@ impl Command {
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),
             Command::History(given) => finish(given.run(host, undo::run_history)),
             Command::Usage(given) => finish(given.run(host, usage::run)),
+            Command::Export(given) => finish(given.run(host, declaration::command::run_export)),
+            Command::Apply(given) => finish(given.run(host, declaration::command::run_apply)),
             Command::Bench(given) => bench::bench(*given, host.version),
         }
     }

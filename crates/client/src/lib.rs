@@ -47,7 +47,7 @@ pub use network::Network;
 pub use new_key::NewKey;
 pub use profile::{Overrides, Target};
 pub use proxy::Proxies;
-pub use publish::Unpublished;
+pub use publish::{Unpublished, with_public, without_public};
 pub use request::Request;
 pub use retry::Policy;
 pub use s3::{ListedBucket, Undeleted, Versioning};

@@ -107,7 +107,8 @@ fn with_statements(policy: &Value, statements: Vec<Value>) -> String {
     Value::Object(document).to_string()
 }
 
-fn with_public(policy: &Value, bucket: &str, prefix: &str) -> String {
+/// A bucket's policy with the statement that lets everybody read what begins with a prefix.
+pub fn with_public(policy: &Value, bucket: &str, prefix: &str) -> String {
     let mut statements = others(policy);
     statements.push(json!({
         "Sid": SID,
@@ -119,8 +120,8 @@ fn with_public(policy: &Value, bucket: &str, prefix: &str) -> String {
     with_statements(policy, statements)
 }
 
-/// None if nothing is left.
-fn without_public(policy: &Value) -> Option<String> {
+/// A policy without the statement of [`with_public`]; none if nothing is left.
+pub fn without_public(policy: &Value) -> Option<String> {
     Some(others(policy)).filter(|rest| !rest.is_empty()).map(|rest| with_statements(policy, rest))
 }
 

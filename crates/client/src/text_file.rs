@@ -48,6 +48,14 @@ pub fn read_verbatim(path: &Path, bytes_max: u64) -> Result<String, TextFileErro
     }
 }
 
+/// As [`read`], for standard input.
+///
+/// # Errors
+/// The bytes are in another encoding. `name` stands for the file in the message.
+pub fn from_bytes(name: &Path, bytes: Vec<u8>) -> Result<String, TextFileError> {
+    normalize(name, decode(name, bytes)?)
+}
+
 fn decode(path: &Path, bytes: Vec<u8>) -> Result<String, TextFileError> {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, odd) = rest.as_chunks::<2>();

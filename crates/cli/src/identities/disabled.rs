@@ -5,7 +5,7 @@ use esker_client::{Client, Fields as _};
 use std::collections::BTreeSet;
 
 /// The inline policy that disables a user. Deactivating the keys instead would make `enable` revive one that had leaked.
-pub(super) const DISABLED: &str = "esker-disabled";
+pub(crate) const DISABLED: &str = "esker-disabled";
 
 /// The names of disabled users, in lower case. `None` if the caller may not read policies, which lists of users and keys never
 /// required.

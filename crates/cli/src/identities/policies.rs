@@ -105,11 +105,16 @@ pub(super) async fn add(
         }
         Err(error) => return Err(error.into()),
     };
-    for warning in spelling::warnings(&text).into_iter().chain(gap_warnings(&text)) {
+    for warning in warnings(&text) {
         terminal::note(&format!("esker: warning: {}", printable(&warning)));
     }
     let text = format!("policy {name} is {}\n", if is_new { "added" } else { "replaced" });
     Ok(Report::new(text, &json!({ "policy": name, "arn": arn, "added": is_new })))
+}
+
+/// What an identity policy probably does not mean.
+pub(crate) fn warnings(document: &str) -> Vec<String> {
+    [spelling::warnings(document), gap_warnings(document)].concat()
 }
 
 /// A warning for each action that the policy's Deny statements leave open.
@@ -135,14 +140,14 @@ fn gap_warnings(document: &str) -> Vec<String> {
 }
 
 /// Adds a version and makes it the default. The oldest other version goes only if there is no room.
-async fn replace(client: &Client, arn: &str, document: &str) -> Result<(), Error> {
+pub(crate) async fn replace(client: &Client, arn: &str, document: &str) -> Result<(), esker_client::Error> {
     let policy = ("PolicyArn", arn);
     let version = [policy, ("PolicyDocument", document), ("SetAsDefault", "true")];
     let refusal = match client.iam("CreatePolicyVersion", &version).await {
         Ok(_) => return Ok(()),
         // A document that is too long gets the same code.
         Err(error) if error.is("LimitExceeded") && error.to_string().contains("versions") => error,
-        Err(error) => return Err(error.into()),
+        Err(error) => return Err(error),
     };
     let versions = client.iam_list("ListPolicyVersions", &[policy], "Versions").await?;
     let spare = versions.iter().filter(|version| version.field("IsDefaultVersion") != "true");
@@ -180,13 +185,19 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error>
         let holders = holders.join(", ");
         return Err(Error::Failed(format!("{name} is used by {holders}; detach it first (DeleteConflict)")));
     }
+    delete(client, &arn).await?;
+    Ok(Report::new(format!("policy {name} is removed\n"), &json!({ "policy": name, "removed": true })))
+}
+
+/// Deletes a policy's versions, and then the policy.
+pub(crate) async fn delete(client: &Client, arn: &str) -> Result<(), esker_client::Error> {
+    let policy = ("PolicyArn", arn);
     for version in client.iam_list("ListPolicyVersions", &[policy], "Versions").await? {
         if version.field("IsDefaultVersion") != "true" {
             client.iam("DeletePolicyVersion", &[policy, ("VersionId", version.field("VersionId"))]).await?;
         }
     }
-    client.iam("DeletePolicy", &[policy]).await?;
-    Ok(Report::new(format!("policy {name} is removed\n"), &json!({ "policy": name, "removed": true })))
+    client.iam("DeletePolicy", &[policy]).await.map(drop)
 }
 
 pub(super) fn decoded(document: &str) -> Result<String, Error> {

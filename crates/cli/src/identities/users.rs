@@ -13,7 +13,7 @@ use esker_s3::printable::printable;
 use esker_s3::xml::Element;
 use serde_json::json;
 
-const DENY_ALL: &str =
+pub(crate) const DENY_ALL: &str =
     r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}"#;
 
 /// Adds a user, or gives one that is there another policy. Repeated after a failure, it goes on where it stopped.

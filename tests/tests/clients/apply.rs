@@ -1,0 +1,46 @@
+//! `esker export` and `esker apply`, checked with boto3. The cases are functions in `tests/python/apply.py`.
+
+use e2e::program::script_passes;
+use e2e::server::{Options, Server};
+
+fn passes(cases: &[&str]) {
+    script_passes(&Server::start(), "apply.py", cases);
+}
+
+#[test]
+fn an_export_of_every_setting_rebuilds_the_store_and_a_second_apply_commits_nothing() {
+    let options = || {
+        let ring = format!("team = {}=", "A".repeat(43));
+        Options::default().args(&["--lifecycle-transitions", "keep"]).env("ESKER_KEY_RING", &ring)
+    };
+    // New buckets are open on the second server, so restrictions survive only if the file states them.
+    let empty = Server::start_with(options().args(&["--acls", "s3", "--sse-c", "allow"]));
+    script_passes(&Server::start_with(options()), "apply_round_trip.py", &[&empty.endpoint()]);
+}
+
+#[test]
+fn the_manuals_examples_work_and_mistakes_change_nothing() {
+    passes(&["mistakes", "manual", "edits"]);
+}
+
+#[test]
+fn a_run_has_only_the_callers_rights_and_prunes_neither_them_nor_data() {
+    passes(&["limited", "prune"]);
+}
+
+#[test]
+fn a_run_neither_revives_keys_nor_stops_backups_nor_shows_tokens() {
+    passes(&["safeguards"]);
+}
+
+#[test]
+#[ignore = "only with --long: a property test of the plan stops after every step"]
+fn a_killed_run_gives_no_extra_access_and_continues() {
+    passes(&["killed_command", "killed_server"]);
+}
+
+#[test]
+#[ignore = "only with --long: the other tests here apply small files"]
+fn a_thousand_buckets_and_users_are_applied_and_exported() {
+    passes(&["thousand"]);
+}
