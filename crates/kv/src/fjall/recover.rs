@@ -22,6 +22,7 @@ const WORKER_THREADS: usize = 1;
 pub(super) fn open_database(path: &Path, options: &Options) -> Result<fjall::Database, KvError> {
     const DOING: &str = "recover a fjall store";
     clear_unfinished_creation(path).map_err(|e| KvError::io(DOING, e))?;
+    let had_journal = newest_journal(path).map_err(|e| KvError::io(DOING, e))?.is_some();
     let builder = fjall::Database::builder(path)
         .cache_size(options.cache_bytes)
         .worker_threads(WORKER_THREADS)
@@ -34,7 +35,10 @@ pub(super) fn open_database(path: &Path, options: &Options) -> Result<fjall::Dat
         Ok(opened) => opened.map_err(|e| fjall_error(DOING, e))?,
         Err(_panic) => return Err(KvError::corruption(DOING, "fjall met an impossible record")),
     };
-    prove_journal(path).map_err(|e| KvError::io(DOING, e))?;
+    // A new journal has no commits, and reading its 64 MiB of zeros would be half of a first start's work.
+    if had_journal {
+        prove_journal(path).map_err(|e| KvError::io(DOING, e))?;
+    }
     Ok(opened)
 }
 
