@@ -3,7 +3,7 @@
 use crate::arrival::Arrival;
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
-use esker_iam::{Caller, Directory, IdentityKey, RootKey, RootKeyDigest, SessionError};
+use esker_iam::{Caller, Directory, IdentityKey, RootKey, RootKeyDigest, SessionError, StartId};
 use esker_objects::authorize::{Actor, Authenticated, Identity, SignedBy};
 use esker_objects::cache::Generations;
 use esker_objects::identities::Identities;
@@ -194,8 +194,13 @@ impl Authenticator {
         Ok(KeyHolder { caller, secrets, expires, identity_key: self.identities.key()? })
     }
 
-    /// Accepts a local request, unless the session that it belongs to has ended.
+    /// Accepts a local request, unless the session or the claim that it belongs to has ended.
     fn accept_local(&self, arrival: Arrival<'_>, actor: &Actor) -> Result<Authenticated, S3Error> {
+        if let Some(start) = arrival.head.extensions.get::<StartId>()
+            && !self.identities.current()?.applied_files().is_claimed_by(*start)
+        {
+            return Err(S3Error::message(ErrorCode::AccessDenied, "Another node has taken over the file."));
+        }
         let (access_key, token) = match &actor.identity {
             Identity::AccessKey(key) => (key, None),
             Identity::Temporary { access_key, token } => (access_key, Some(token.as_str())),

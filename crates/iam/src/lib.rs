@@ -12,6 +12,7 @@
 //! **Architecture Invariant:** no IO, no clock, no `async`, no randomness. Time and random bytes are arguments.
 
 mod answer;
+mod applied_files;
 mod author;
 mod authorize;
 mod call;
@@ -25,6 +26,7 @@ mod oidc;
 mod operation;
 mod public_access;
 mod reply;
+mod revocations;
 mod ring_mark;
 mod root_keys;
 mod rows;
@@ -37,6 +39,7 @@ mod tests;
 mod totp;
 
 pub use answer::answer;
+pub use applied_files::{AppliedFiles, FileClaim, FileStart, FileStep, StartId};
 pub use author::author_row;
 pub use call::{Call, Service};
 pub use context::{CallContext, Entropy};

@@ -149,7 +149,7 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     // All parameters but `UserName` are ours, and so is the second call.
     call(Action::CreateAccessKey, On::UserOrCaller, "UserName Service Policy DurationSeconds Name Description Status", new_keys::create),
     call(Action::ImportAccessKey, USER,
-        "UserName AccessKeyId SecretAccessKey Service Policy DurationSeconds ExpirationDate Name Description Status", new_keys::import),
+        "UserName AccessKeyId SecretAccessKey Service Policy DurationSeconds ExpirationDate Name Description Status DryRun", new_keys::import),
     call(Action::ListAccessKeys, On::UserOrCaller, "UserName Marker MaxItems", keys::list),
     call(Action::UpdateAccessKey, On::UserOrCaller, "UserName AccessKeyId Status", keys::update),
     call(Action::DeleteAccessKey, On::UserOrCaller, "UserName AccessKeyId", keys::delete),

@@ -1,6 +1,7 @@
 //! What a call answers: a document, and the rows that it changes.
 
 use crate::call::Service;
+use crate::directory::Directory;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::Inputs;
 use crate::rows::{ROW_BYTES_MAX, Row, RowName};
@@ -80,6 +81,12 @@ impl Reply {
     pub(crate) fn remove(mut self, name: RowName) -> Reply {
         self.changes.push((name, None));
         self
+    }
+
+    /// The same, and the record of the users and keys that it removes.
+    pub(crate) fn with_revocations(self, directory: &Directory) -> Reply {
+        let rows = directory.record_revocations(&self.changes).into_iter();
+        rows.fold(self, |reply, (number, row)| reply.put(RowName::Revocations(number), Row::Revocations(row)))
     }
 
     pub(crate) fn finish(self, service: Service, name: &str, request_id: &str) -> Result<Answer, ApiError> {

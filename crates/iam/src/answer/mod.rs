@@ -25,6 +25,7 @@ use crate::context::{CallContext, Request};
 use crate::error::ApiError;
 use crate::reply::{Answer, Reply};
 use crate::rows::{Entity, Row, RowName};
+use esker_types::FormatLevel;
 
 /// Decides a call: whether its caller may make it, what it changes, and what it answers.
 ///
@@ -33,7 +34,10 @@ use crate::rows::{Entity, Row, RowName};
 pub fn answer(call: &Call, context: &CallContext<'_>) -> Result<Answer, ApiError> {
     let request = Request::new(call, context)?;
     request.authorize()?;
-    let reply = (request.operation.answer)(&request)?;
+    let mut reply = (request.operation.answer)(&request)?;
+    if context.level >= FormatLevel::Six {
+        reply = reply.with_revocations(context.directory);
+    }
     reply.finish(call.service(), request.operation.name(), context.request_id)
 }
 

@@ -32,7 +32,8 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
     Ok(Reply::new(vec![parent("AccessKey", shown)]).put(name, row))
 }
 
-/// Stores a given pair. Neither the reply nor a refusal contains the secret.
+/// Stores a given pair. Neither the reply nor a refusal contains the secret. `DryRun` stores nothing, so that a plan
+/// can compare a secret.
 pub(crate) fn import(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (user, directory) = (request.entity()?, request.directory());
     // All accounts share one space of ids, and a taken id blocks a new root key.
@@ -59,6 +60,9 @@ pub(crate) fn import(request: &Request<'_>) -> Result<Reply, ApiError> {
         }
         None if !is_of_root => {
             check_quota(request, &row)?;
+            if request.inputs.flag("DryRun")? {
+                return Ok(reply(&row, true));
+            }
             let incarnation = Some(request.context.entropy.id());
             let row = KeyRow { secret: seal(request, id, secret)?, incarnation, ..row };
             Ok(reply(&row, true).put(RowName::Key(id.to_owned()), Row::Key(row)))

@@ -18,7 +18,9 @@ pub(crate) use managed::{Managed, version_name, version_number};
 pub(crate) use shared_map::VISITS;
 pub(crate) use tables::{Document, Uses, kind_of_policies};
 
+use crate::applied_files::AppliedFiles;
 use crate::oidc::Issuer;
+use crate::revocations::Revocations;
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, Row, RowName};
@@ -74,6 +76,19 @@ impl Directory {
     /// Which keys of the key ring are used; none if no gateway ever had a ring.
     pub fn key_ring(&self) -> Option<&RingMark> {
         self.tables.ring.as_deref()
+    }
+
+    /// The files that were applied at a start.
+    pub fn applied_files(&self) -> &AppliedFiles {
+        &self.tables.applied_files
+    }
+
+    pub(crate) fn revocations_in(&self, number: u64) -> Option<&Revocations> {
+        self.tables.revocations.get(&number).map(|row| &**row)
+    }
+
+    pub(crate) fn revocations(&self) -> impl Iterator<Item = &(u64, Arc<Revocations>)> {
+        self.tables.revocations.iter()
     }
 
     pub(crate) fn sign_outs_of(&self, holder: &str) -> Option<&SignOuts> {

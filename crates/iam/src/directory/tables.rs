@@ -2,6 +2,8 @@
 
 use super::AccessKey;
 use super::shared_map::SharedMap;
+use crate::applied_files::AppliedFiles;
+use crate::revocations::Revocations;
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{DocumentRow, Entity, EntityId, InvalidRow, Row, RowName};
@@ -33,6 +35,8 @@ pub(super) struct Tables {
     pub(super) public_access: SharedMap<Option<AccountId>, PublicAccessBlock>,
     pub(super) ring: Option<Arc<RingMark>>,
     pub(super) sign_outs: SharedMap<String, Arc<SignOuts>>,
+    pub(super) revocations: SharedMap<u64, Arc<Revocations>>,
+    pub(super) applied_files: Arc<AppliedFiles>,
 }
 
 /// A policy's text, and what it says.
@@ -66,6 +70,8 @@ impl Tables {
             public_access: SharedMap::default(),
             ring: None,
             sign_outs: SharedMap::default(),
+            revocations: SharedMap::default(),
+            applied_files: Arc::default(),
         }
     }
 
@@ -106,6 +112,8 @@ impl Tables {
             RowName::PublicAccess(id) => self.public_access.remove(id),
             RowName::RingMark => self.ring = None,
             RowName::SignOuts(holder) => self.sign_outs.remove(holder),
+            RowName::Revocations(number) => self.revocations.remove(number),
+            RowName::AppliedFiles => self.applied_files = Arc::default(),
         }
     }
 
@@ -145,6 +153,10 @@ impl Tables {
             (RowName::SignOuts(holder), Row::SignOuts(row)) => {
                 self.sign_outs.insert(holder.clone(), Arc::new(row));
             }
+            (RowName::Revocations(number), Row::Revocations(row)) => {
+                self.revocations.insert(*number, Arc::new(row));
+            }
+            (RowName::AppliedFiles, Row::AppliedFiles(row)) => self.applied_files = Arc::new(row),
             (RowName::Key(id), Row::Key(row)) => {
                 let key = AccessKey::new(id, row).map_err(|error| InvalidRow::new(name, error))?;
                 self.user_keys.insert((key.user().clone(), id.clone()), ());

@@ -16,9 +16,11 @@ pub(crate) use entity::{CodeUse, Details, Device, Format, Holder, ManagedPolicy,
 pub use entity::{Entity, Tag};
 pub use id::EntityId;
 
+use crate::applied_files::AppliedFiles;
 use crate::lineage_mark::LineageMark;
 use crate::mark::KeyMark;
 use crate::public_access::PublicAccessRow;
+use crate::revocations::Revocations;
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::sign_outs::SignOuts;
@@ -56,6 +58,10 @@ pub(crate) enum RowName {
     LineageMark,
     /// `sign-outs/DIGEST`, from format level 5 on: the console's sessions that one holder has ended.
     SignOuts(String),
+    /// `revocations/NUMBER`, from format level 6 on: users and keys that were removed.
+    Revocations(u64),
+    /// `applied-files/all`, from format level 6 on: the files that were applied at a start.
+    AppliedFiles,
 }
 
 /// What the first account is called in rows, whatever its id is.
@@ -92,6 +98,8 @@ impl RowName {
             "key-ring" if rest == "mark" => Some(RowName::RingMark),
             "lineage" if rest == "mark" => Some(RowName::LineageMark),
             "sign-outs" if !rest.is_empty() => Some(RowName::SignOuts(rest.to_owned())),
+            "revocations" => rest.parse().ok().map(RowName::Revocations),
+            "applied-files" if rest == "all" => Some(RowName::AppliedFiles),
             _ => None,
         }
     }
@@ -113,6 +121,8 @@ impl fmt::Display for RowName {
             RowName::RingMark => f.write_str(RingMark::ROW),
             RowName::LineageMark => f.write_str(LineageMark::ROW),
             RowName::SignOuts(holder) => write!(f, "sign-outs/{holder}"),
+            RowName::Revocations(number) => write!(f, "revocations/{number}"),
+            RowName::AppliedFiles => f.write_str("applied-files/all"),
         }
     }
 }
@@ -131,6 +141,8 @@ pub(crate) enum Row {
     RingMark(RingMark),
     LineageMark(LineageMark),
     SignOuts(SignOuts),
+    Revocations(Revocations),
+    AppliedFiles(AppliedFiles),
 }
 
 /// A row that this release can't read, or that contradicts another.
@@ -163,6 +175,8 @@ impl Row {
             RowName::RingMark => read(value).map(Row::RingMark),
             RowName::LineageMark => read(value).map(Row::LineageMark),
             RowName::SignOuts(_) => read(value).map(Row::SignOuts),
+            RowName::Revocations(_) => read(value).map(Row::Revocations),
+            RowName::AppliedFiles => read(value).map(Row::AppliedFiles),
         });
         let row =
             row.transpose().map_err(|error| InvalidRow::new(name, format!("can't be read: {error}")))?;
@@ -183,6 +197,8 @@ impl Row {
             Row::RingMark(row) => write(row),
             Row::LineageMark(row) => write(row),
             Row::SignOuts(row) => write(row),
+            Row::Revocations(row) => write(row),
+            Row::AppliedFiles(row) => write(row),
         }
     }
 }

@@ -124,7 +124,7 @@ fn nothing_is_deleted_while_something_is_attached() {
     ] {
         world.by_root(step);
     }
-    assert!(world.rows.is_empty(), "{:?}", world.rows);
+    assert!(world.rows.keys().eq(["revocations/866"]), "{:?}", world.rows);
 }
 
 // access 5, 52

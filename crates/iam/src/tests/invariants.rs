@@ -34,6 +34,9 @@ pub(super) fn rows(directory: &Directory) -> BTreeMap<String, Bytes> {
     for account in directory.accounts().skip(1) {
         put(RowName::Account(Some(account.id)), Row::Account(AccountRow::from(account.as_ref())));
     }
+    for (number, row) in directory.revocations() {
+        put(RowName::Revocations(*number), Row::Revocations(row.as_ref().clone()));
+    }
     rows
 }
 

@@ -127,7 +127,7 @@ fn service_keys_have_a_limit_of_their_own_and_go_with_their_user() {
         world.by_root(&format!("PutUserPolicy UserName=anna PolicyName=p{number} PolicyDocument={shortest}"));
     }
     world.by_root("DeleteUser UserName=anna Cascade=true");
-    assert!(world.rows.is_empty(), "{:?}", world.rows.keys());
+    assert!(world.rows.keys().eq(["revocations/866"]), "{:?}", world.rows.keys());
 }
 
 // access 5, 59

@@ -11,4 +11,5 @@ mod properties;
 mod samples;
 mod sessions;
 mod sign_outs;
+mod starts;
 mod world;

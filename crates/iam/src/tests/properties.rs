@@ -5,8 +5,9 @@ use super::samples::sample;
 use super::world::populated;
 use crate::operation::OPERATIONS;
 use crate::{Call, Directory, ErrorCode};
-use esker_access::{Account, AccountId};
+use esker_access::{Account, AccountId, EntityKind};
 use proptest::prelude::*;
+use std::collections::BTreeSet;
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
@@ -14,7 +15,13 @@ proptest! {
     #[test]
     fn no_calls_leave_anything_dangling(calls in prop::collection::vec((0..OPERATIONS.len(), any::<[u8; 6]>()), 1..150)) {
         let mut world = populated();
+        let mut seen = BTreeSet::new();
         for (operation, picks) in calls {
+            let first = world.directory.first_account().id;
+            for user in world.directory.entities(first, EntityKind::User) {
+                seen.insert(format!("user/{}", user.arn.name.to_lowercase()));
+                seen.extend(world.directory.keys_of(&user.id).iter().map(|key| format!("key/{}", key.id())));
+            }
             let operation = &OPERATIONS[operation];
             let mut picks = picks.into_iter().map(usize::from).cycle();
             let mut text = sample(operation, |count| picks.next().unwrap_or(0) % count);
@@ -35,6 +42,8 @@ proptest! {
         anew.apply(world.directory.version(), all).expect("valid rows");
         prop_assert_eq!(rows(&anew), rows(&world.directory));
         check(&anew);
+        let asked = seen.iter().cloned().chain(["user/unseen".to_owned(), "key/unseen".to_owned()]).collect();
+        prop_assert_eq!(anew.ever_existing(asked), seen);
     }
 
     #[test]

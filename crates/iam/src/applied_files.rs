@@ -1,0 +1,134 @@
+//! Which files `esker server --apply` has applied, and which start is applying one now.
+//!
+//! The row is among the identities, so that a change of users or keys commits only while its start still has the claim.
+
+use crate::rows::{Format, Row, RowName};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+const FILES_MAX: usize = 256;
+/// One node that goes back to an earlier file is enough, so a large cluster need not list all.
+const NODES_MAX: usize = 128;
+
+/// Tells one start of a node from all others. As an extension of a local request, it makes the request depend on its claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartId(pub u64);
+
+/// A node that starts with a file.
+#[derive(Clone, Debug)]
+pub struct FileStart {
+    /// A random number.
+    pub id: StartId,
+    /// The node's cluster address; empty for a node on its own.
+    pub node: String,
+    /// Whether it is the node's first start, so that an earlier node may have had its address.
+    pub is_first: bool,
+    /// The file's fingerprint.
+    pub file: String,
+}
+
+/// The right to apply a file. It has no expiry, since clocks differ: whoever sees it unchanged for long enough takes over.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FileClaim {
+    start: StartId,
+    /// The holder's cluster address.
+    pub node: String,
+    renewals: u64,
+}
+
+/// What a start does with its file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FileStep {
+    /// Nothing: it was the last to be applied.
+    Unchanged,
+    /// Nothing: another has followed it, which this node has not got yet.
+    Outdated,
+    /// It asks again later.
+    Wait(FileClaim),
+    /// It has the claim.
+    Apply,
+}
+
+/// The row, from format level 6 on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AppliedFiles {
+    version: Format,
+    /// The files that were begun, up to the last that was finished; oldest first.
+    settled: Vec<String>,
+    /// Those that were begun since.
+    unfinished: Vec<String>,
+    /// The nodes that have started with the newest of all these.
+    nodes: BTreeSet<String>,
+    claim: Option<FileClaim>,
+}
+
+impl AppliedFiles {
+    /// Decides a start's next step, which counts once the row is committed. `stalled` is a claim that it has waited out.
+    pub fn begin(&mut self, start: &FileStart, stalled: Option<&FileClaim>) -> FileStep {
+        let is_newest = self.unfinished.last().or(self.settled.last()) == Some(&start.file);
+        if is_newest && self.unfinished.is_empty() {
+            if self.nodes.len() < NODES_MAX {
+                self.nodes.insert(start.node.clone());
+            }
+            return FileStep::Unchanged;
+        }
+        // Only a node that has had the newest file can show that somebody went back on purpose.
+        let goes_back = self.nodes.contains(&start.node) && !start.is_first;
+        if !is_newest && !goes_back && self.settled.contains(&start.file) {
+            self.nodes.remove(&start.node);
+            return FileStep::Outdated;
+        }
+        if let Some(claim) = self.claim.as_ref().filter(|it| it.node != start.node && Some(*it) != stalled) {
+            return FileStep::Wait(claim.clone());
+        }
+        if !is_newest {
+            append(&mut self.unfinished, start.file.clone());
+            self.nodes.clear();
+        }
+        if self.nodes.len() < NODES_MAX {
+            self.nodes.insert(start.node.clone());
+        }
+        let renewals = self.claim.as_ref().map_or(0, |claim| claim.renewals.wrapping_add(1));
+        self.claim = Some(FileClaim { start: start.id, node: start.node.clone(), renewals });
+        FileStep::Apply
+    }
+
+    /// Whether this start has the claim.
+    pub fn is_claimed_by(&self, start: StartId) -> bool {
+        self.claim.as_ref().is_some_and(|claim| claim.start == start)
+    }
+
+    /// Shows that the start is still at work. False if it has lost the claim.
+    pub fn renew(&mut self, start: StartId) -> bool {
+        let own = self.claim.as_mut().filter(|claim| claim.start == start);
+        own.map(|claim| claim.renewals = claim.renewals.wrapping_add(1)).is_some()
+    }
+
+    /// Leaves the file unfinished. False if the start has lost the claim.
+    pub fn release(&mut self, start: StartId) -> bool {
+        self.claim.take_if(|claim| claim.start == start).is_some()
+    }
+
+    /// Records that the file is applied. False if the start has lost the claim.
+    pub fn finish(&mut self, start: StartId) -> bool {
+        let had_claim = self.release(start);
+        if had_claim {
+            self.unfinished.drain(..).for_each(|file| append(&mut self.settled, file));
+        }
+        had_claim
+    }
+
+    /// The change that stores it.
+    pub fn row(&self) -> (String, Option<Bytes>) {
+        (RowName::AppliedFiles.to_string(), Some(Row::AppliedFiles(self.clone()).encode()))
+    }
+}
+
+fn append(files: &mut Vec<String>, file: String) {
+    files.retain(|known| *known != file);
+    files.push(file);
+    files.drain(..files.len().saturating_sub(FILES_MAX));
+}

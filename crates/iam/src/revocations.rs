@@ -1,0 +1,103 @@
+//! Remembers which users and keys of the first account were removed, so that a file applied at a start never brings them back.
+//!
+//! The commit that removes one also records it. Users' names are spread over a fixed number of rows of bounded size, so that
+//! nobody can fill the directory by adding and removing keys.
+
+use crate::directory::Directory;
+use crate::rows::{Entity, Format, Row, RowName};
+use esker_access::EntityKind;
+use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+const ROWS: u64 = 1024;
+/// About 20 KiB.
+pub(crate) const DIGESTS_MAX: usize = 1000;
+
+/// The removals of some users, and of their keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Revocations {
+    version: Format,
+    /// Digests of users, and of keys that were imported; oldest first.
+    named: Vec<u64>,
+    /// Digests of generated keys. Files seldom have them and rotation makes many, so a full row drops these first.
+    generated: Vec<u64>,
+    /// Whether the row has dropped one of `named`.
+    has_overflowed: bool,
+}
+
+impl Revocations {
+    fn trim(&mut self) {
+        let excess = (self.named.len() + self.generated.len()).saturating_sub(DIGESTS_MAX);
+        let dropped = self.generated.drain(..excess.min(self.generated.len())).count();
+        self.has_overflowed |= self.named.drain(..excess - dropped).count() > 0;
+    }
+}
+
+fn digest_of(name: &str) -> u64 {
+    digest(&SHA256, name.as_bytes()).as_ref()[..8].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte))
+}
+
+fn digest_of_user(user: &Entity) -> u64 {
+    digest_of(&format!("user/{}", user.arn.name.to_lowercase()))
+}
+
+impl Directory {
+    /// The rows that record what these changes remove. A renamed user counts as removed. They need format level 6.
+    pub(crate) fn record_revocations(
+        &self,
+        changes: &[(RowName, Option<Row>)],
+    ) -> BTreeMap<u64, Revocations> {
+        let mut rows = BTreeMap::new();
+        for change in changes {
+            let (user, key) = match change {
+                (RowName::Key(id), None) => {
+                    let key = self.access_key(id);
+                    (key.and_then(|key| self.entity(key.user().as_str())), key)
+                }
+                (RowName::Entity(id), None) => (self.entity(id.as_str()), None),
+                (RowName::Entity(id), Some(Row::Entity(new))) => {
+                    let old = self.entity(id.as_str());
+                    (old.filter(|old| !old.arn.name.eq_ignore_ascii_case(&new.arn.name)), None)
+                }
+                _ => continue,
+            };
+            let first = self.first_account().id;
+            let user = user.filter(|it| it.arn.kind == EntityKind::User && it.arn.account == first);
+            let Some(user) = user.map(|user| digest_of_user(user)) else { continue };
+            let row: &mut Revocations = rows
+                .entry(user % ROWS)
+                .or_insert_with(|| self.revocations_in(user % ROWS).cloned().unwrap_or_default());
+            let removed = key.map_or(user, |key| digest_of(&format!("key/{}", key.id())));
+            let is_generated = key.is_some_and(|key| key.row.incarnation.is_none());
+            let list = if is_generated { &mut row.generated } else { &mut row.named };
+            list.retain(|known| *known != removed);
+            list.push(removed);
+            row.trim();
+        }
+        rows
+    }
+
+    /// Those of a file's `user/NAME` (in lower case) and `key/ID` that exist, or may once have. If the record of one of its users
+    /// has overflowed, that user and every key may have.
+    pub fn ever_existing(&self, mut names: BTreeSet<String>) -> BTreeSet<String> {
+        // A file may have moved a key to another user, so all rows count.
+        let removed: HashSet<&u64> =
+            self.revocations().flat_map(|(_, row)| row.named.iter().chain(&row.generated)).collect();
+        let is_in_doubt = |name: &String| {
+            name.starts_with("user/")
+                && self.revocations_in(digest_of(name) % ROWS).is_some_and(|row| row.has_overflowed)
+        };
+        let are_keys_in_doubt = names.iter().any(is_in_doubt);
+        names.retain(|name| {
+            let may_exist = match name.split_once('/') {
+                Some(("user", user)) => self.named(self.first_account().id, EntityKind::User, user).is_some(),
+                Some(("key", id)) => are_keys_in_doubt || self.access_key(id).is_some(),
+                _ => false,
+            };
+            may_exist || is_in_doubt(name) || removed.contains(&digest_of(name))
+        });
+        names
+    }
+}

@@ -1,0 +1,125 @@
+//! What a start that applies a file knows: which users and keys were removed, and which files came before.
+
+use super::world::{World, element};
+use crate::revocations::DIGESTS_MAX;
+use crate::{AppliedFiles, FileStart, FileStep, StartId};
+use esker_types::FormatLevel;
+use proptest::prelude::*;
+
+fn known(world: &World, names: &str) -> String {
+    let names = names.split(' ').map(str::to_owned).collect();
+    Vec::from_iter(world.directory.ever_existing(names)).join(" ")
+}
+
+fn import_and_remove(world: &mut World, id: &str) {
+    world.by_root(&format!("ImportAccessKey UserName=anna AccessKeyId={id} SecretAccessKey=12345678"));
+    world.by_root(&format!("DeleteAccessKey UserName=anna AccessKeyId={id}"));
+}
+
+#[test]
+fn removals_are_recorded_from_level_six_on() {
+    for (level, expected) in [(FormatLevel::Five, ""), (FormatLevel::Six, "key/one user/anna user/berta")] {
+        let mut world = World { level, ..World::new() };
+        world.by_root("CreateUser UserName=Anna");
+        world.by_root("ImportAccessKey UserName=anna AccessKeyId=one SecretAccessKey=12345678");
+        world.by_root("ImportAccessKey UserName=anna AccessKeyId=two SecretAccessKey=12345678 DryRun=true");
+        world.by_root("UpdateUser UserName=anna NewUserName=berta");
+        world.by_root("DeleteUser UserName=berta Cascade=true");
+        assert_eq!(known(&world, "key/one key/two user/anna user/berta user/carl"), expected);
+        assert_eq!(world.rows.is_empty(), expected.is_empty());
+    }
+}
+
+#[test]
+fn no_number_of_removals_makes_an_imported_key_new_again() {
+    let mut world = World::new();
+    world.by_root("CreateUser UserName=anna");
+    import_and_remove(&mut world, "leaked");
+    for _ in 0..DIGESTS_MAX {
+        let id = element(&world.by_root("CreateAccessKey UserName=anna"), "AccessKeyId");
+        world.by_root(&format!("DeleteAccessKey UserName=anna AccessKeyId={id}"));
+    }
+    let names = "key/leaked key/new user/anna user/berta";
+    assert_eq!(known(&world, names), "key/leaked user/anna");
+    (0..DIGESTS_MAX).for_each(|number| import_and_remove(&mut world, &format!("key-{number}")));
+    assert_eq!(known(&world, names), "key/leaked key/new user/anna");
+    assert!(world.rows.values().map(bytes::Bytes::len).sum::<usize>() < 24 << 10);
+}
+
+#[test]
+fn the_rows_keep_their_format() {
+    let mut world = World::new();
+    world.by_root("CreateUser UserName=anna");
+    world.by_root("DeleteUser UserName=anna");
+    let row = r#"{"version":1,"named":[11740528878044119906],"generated":[],"has_overflowed":false}"#;
+    assert_eq!(world.rows["revocations/866"], row);
+
+    let mut files = AppliedFiles::default();
+    run(&mut files, &start(1, "a"));
+    files.begin(&start(2, "b"), None);
+    let row = r#"{"version":1,"settled":["a"],"unfinished":["b"],"nodes":["n2"],"claim":{"start":2,"node":"n2","renewals":0}}"#;
+    assert_eq!(files.row(), ("applied-files/all".to_owned(), Some(row.into())));
+    world.directory.apply(3, [files.row()]).unwrap();
+    assert_eq!(*world.directory.applied_files(), files);
+}
+
+fn start(node: u64, file: &str) -> FileStart {
+    FileStart { id: StartId(node), node: format!("n{node}"), is_first: false, file: file.to_owned() }
+}
+
+/// A start that succeeds, after waiting out any claim.
+fn run(files: &mut AppliedFiles, start: &FileStart) -> FileStep {
+    let step = match files.begin(start, None) {
+        FileStep::Wait(claim) => files.begin(start, Some(&claim)),
+        step => step,
+    };
+    assert!(step != FileStep::Apply || files.finish(start.id));
+    step
+}
+
+#[test]
+fn only_a_node_that_had_the_newest_file_goes_back_to_an_older_one() {
+    use FileStep::{Apply, Outdated, Unchanged};
+    let files = &mut AppliedFiles::default();
+    let starts = [(1, "a"), (2, "a"), (1, "b"), (2, "a"), (2, "b"), (2, "a"), (1, "b")];
+    let steps = starts.map(|(node, file)| run(files, &start(node, file)));
+    assert_eq!(steps, [Apply, Unchanged, Apply, Outdated, Unchanged, Apply, Outdated]);
+    assert_eq!(run(files, &FileStart { is_first: true, ..start(2, "b") }), Outdated, "it was replaced");
+    assert_eq!(run(files, &start(2, "b")), Outdated);
+}
+
+#[test]
+fn a_claim_is_taken_over_only_if_it_was_not_renewed() {
+    let (mut files, one, two) = (AppliedFiles::default(), start(1, "a"), start(2, "b"));
+    assert_eq!(files.begin(&one, None), FileStep::Apply);
+    let FileStep::Wait(seen) = files.begin(&two, None) else { panic!("the file is claimed") };
+    assert!(files.renew(one.id));
+    assert!(matches!(files.begin(&two, Some(&seen)), FileStep::Wait(_)));
+    assert_eq!(run(&mut files, &two), FileStep::Apply);
+    assert!(!files.renew(one.id) && !files.finish(one.id));
+    assert_eq!(files.begin(&one, None), FileStep::Outdated);
+}
+
+proptest! {
+    /// Whatever was begun, failed or killed before.
+    #[test]
+    fn a_rolling_restart_leaves_its_file_applied(
+        earlier in prop::collection::vec((0..3_u64, "[abc]", 0..3), 0..20),
+        wanted in "[abc]",
+    ) {
+        let (mut files, mut in_store) = (AppliedFiles::default(), None);
+        for (node, file, fate) in earlier {
+            let start = start(node, &file);
+            match files.begin(&start, None) {
+                FileStep::Unchanged => prop_assert_eq!(&in_store, &Some(file)),
+                FileStep::Apply => {
+                    in_store = (fate == 0 && files.finish(start.id)).then_some(file);
+                    prop_assert!(fate != 1 || files.release(start.id));
+                }
+                FileStep::Outdated | FileStep::Wait(_) => {}
+            }
+        }
+        let applied = (0..3).filter(|node| run(&mut files, &start(*node, &wanted)) == FileStep::Apply).count();
+        prop_assert_eq!(applied, usize::from(in_store != Some(wanted)));
+    }
+}
