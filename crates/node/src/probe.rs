@@ -25,6 +25,9 @@ use tokio_util::sync::CancellationToken;
 /// The gauge of the hosts that hold a majority of something alone.
 pub const HOSTS_WITH_MAJORITY: &str = "esker_cluster_hosts_with_majority";
 
+/// Why a node that could serve is not ready.
+pub const SETTING_UP: &str = "starting: setting up buckets and users";
+
 /// The metadata layer is asked every second. Longer than an election takes.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How long the metadata layer may take to show that a majority is there. Probes give up after a few seconds more.
@@ -185,13 +188,16 @@ pub struct ConsoleProbe {
     started: CancellationToken,
     /// Why the state directory does not record the store, if so.
     pub unrecorded_store: watch::Sender<Option<String>>,
+    /// Why declared buckets or users are not there: during the start the reason not to be ready, then a remark.
+    pub setup: watch::Sender<Option<String>>,
 }
 
 impl ConsoleProbe {
     /// A probe without a node yet. `metrics` renders Prometheus' text format.
     pub fn new(metrics: Render, waiting: Arc<Waiting>, started: CancellationToken) -> ConsoleProbe {
         let (node, buckets) = (watch::Sender::new(None), BucketMetrics::default());
-        ConsoleProbe { node, metrics, buckets, waiting, started, unrecorded_store: watch::Sender::new(None) }
+        let (unrecorded_store, setup) = (watch::Sender::new(None), watch::Sender::new(None));
+        ConsoleProbe { node, metrics, buckets, waiting, started, unrecorded_store, setup }
     }
 
     /// Answers for this node from now on, also in the gauges of the cluster.
@@ -215,7 +221,10 @@ impl ConsoleProbe {
     /// Whether clients should come; the reason if not.
     pub fn check(&self) -> Result<(), String> {
         self.check_node()?;
-        if self.started.is_cancelled() { Ok(()) } else { Err("the node is starting".to_owned()) }
+        if self.started.is_cancelled() {
+            return Ok(());
+        }
+        Err(self.setup.borrow().clone().unwrap_or_else(|| "the node is starting".to_owned()))
     }
 
     fn starting(&self) -> String {
@@ -242,6 +251,7 @@ impl Probe for ConsoleProbe {
         if let Some(ring) = &*node.ring.borrow() {
             remarks.extend(ring.refusal.iter().chain(&ring.remarks).cloned());
         }
+        remarks.extend(self.setup.borrow().clone().filter(|_| self.started.is_cancelled()));
         remarks.extend(self.unrecorded_store.borrow().clone());
         remarks
     }

@@ -32,6 +32,10 @@ pub enum StartError {
     Certificate(#[from] esker_tls::CertificateError),
     #[error("cluster_tls_cert, cluster_tls_key, cluster_tls_ca: {0}")]
     ClusterCertificate(esker_tls::CertificateError),
+    #[error("apply: {0}")]
+    Apply(String),
+    #[error("temporary: {0}")]
+    Temporary(String),
     #[error("audit_log: {0}")]
     AuditLog(#[source] DiskError),
     #[error("can't start the runtime")]

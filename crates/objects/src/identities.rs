@@ -263,6 +263,11 @@ impl Identities {
         self.look(PAUSE).await;
     }
 
+    /// The same without the pause between looks, for work that no client can cause.
+    pub async fn look_at_once(&self) {
+        self.look(Duration::ZERO).await;
+    }
+
     /// The same, at least `pause` after the last look began.
     fn look(&self, pause: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {

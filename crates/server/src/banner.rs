@@ -27,6 +27,8 @@ pub(crate) struct Ready<'a> {
     pub(crate) console: SocketAddr,
     /// None: probes and metrics are on the console's port.
     pub(crate) metrics: Option<SocketAddr>,
+    /// None unless websites have an address of their own.
+    pub(crate) websites: Option<SocketAddr>,
     /// Where other nodes reach this one, if they do.
     pub(crate) cluster: Option<&'a str>,
     /// Whether this is the first start on its data directory.
@@ -41,12 +43,27 @@ pub(crate) struct Ready<'a> {
     pub(crate) key_file: &'a Path,
 }
 
-pub(crate) fn websites(scheme: &str, address: SocketAddr) {
-    println!("Websites listening on {scheme}://{address}");
+/// The only line that a temporary server prints.
+pub(crate) fn temporary(ready: &Ready<'_>, directory: &Path) {
+    let url = |address| format!("{}://{}", ready.scheme, reached_here(address));
+    let line = serde_json::json!({
+        "endpoint": ready.s3.map(url),
+        "console": url(ready.console),
+        "metrics": url(ready.metrics.unwrap_or(ready.console)),
+        "websites": ready.websites.map(url),
+        "region": ready.region,
+        "accessKey": ready.own.map(|own| &own.keys.access_key),
+        "secretKey": ready.own.map(|own| &own.keys.secret_key),
+        "directory": directory.to_string_lossy(),
+    });
+    let _ = answer(&format!("{line}\n"));
 }
 
 pub(crate) fn ready(ready: &Ready<'_>) {
     let scheme = ready.scheme;
+    if let Some(websites) = ready.websites {
+        println!("Websites listening on {scheme}://{websites}");
+    }
     if let Some(s3) = ready.s3 {
         println!("S3 listening on {scheme}://{s3}");
     }

@@ -25,6 +25,8 @@ const GROUPS: [(&str, &[&str]); 4] = [
             "batch",
             "job",
             "import",
+            "export",
+            "apply",
         ],
     ),
     ("Access commands", &["user", "group", "key", "policy", "account", "mfa"]),
@@ -34,12 +36,13 @@ const GROUPS: [(&str, &[&str]); 4] = [
 const OTHERS: &str = "Other commands";
 
 /// The settings of a first node or cluster.
-const FIRST_SETTINGS: [&str; 12] = [
+const FIRST_SETTINGS: [&str; 13] = [
     "data_dir",
     "disk",
     "address",
     "console_address",
     "new_buckets",
+    "temporary",
     "tls_cert",
     "tls_key",
     "config",
@@ -55,6 +58,7 @@ A flag overrides its environment variable, which overrides the configuration fil
 Examples:
   esker server --data-dir /srv/esker --address 0.0.0.0:9000 --region eu-central-1
   esker server --disk '/mnt/d{1...4}'
+  esker server --temporary --bucket uploads
   esker server --config /etc/esker.toml
   esker server --config /etc/esker.toml --check-config";
 

@@ -17,9 +17,11 @@ mod reference;
 mod restart;
 mod run;
 mod settings;
+mod setup;
 mod signals;
 mod systemd;
 mod telemetry;
+mod temporary;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use esker_cli::terminal::{failure, run_brief};
@@ -76,6 +78,10 @@ enum Command {
         /// TOML file with settings, named like the flags but with underscores: data_dir = "/var/lib/esker"
         #[arg(long, env = "ESKER_CONFIG", value_name = "FILE")]
         config: Option<PathBuf>,
+
+        /// Runs a store for tests on free ports, prints its address and keys as JSON, and removes it at the end
+        #[arg(long, conflicts_with = "check_config")]
+        temporary: bool,
 
         /// Checks the settings, says what is wrong with them, and ends: 0 if they can be used
         #[arg(long)]
@@ -147,6 +153,7 @@ enum Command {
 fn command() -> clap::Command {
     help::with_groups(esker_cli::grammar::with_aliases(Cli::command()))
         .mut_subcommand("server", |server| help::with_summary(settings::with_former_variables(server)))
+        .mut_subcommand("server", temporary::with_exclusions)
         .mut_subcommand("restore", node_args::with_short_help)
         .mut_subcommand("recover", node_args::with_short_help)
         .mut_subcommand("salvage", node_args::with_short_help)
@@ -169,6 +176,7 @@ fn main() -> ExitCode {
                 }
             }
         }
+        Command::Server { given, temporary: true, .. } => exit_code(temporary_server(*given)),
         Command::Server { given, config, rebuild_blob_index, replace_data_dir, rejoin_as_new, .. } => {
             let index = if rebuild_blob_index { IndexStart::Rebuild } else { IndexStart::Recover };
             server(*given, config.as_deref(), &Words { index, replaced: replace_data_dir }, rejoin_as_new)
@@ -194,6 +202,10 @@ fn check_config(given: SettingsSource, config: Option<&Path>) -> Result<Settings
     let mut settings = Settings::load(given, config)?;
     if let Some(disks) = &settings.node.disks {
         settings.remarks.extend(disk_nodes::check_paths(&settings.node, disks)?);
+    }
+    if let Some(file) = &settings.apply {
+        let loaded = esker_cli::declaration::Declaration::load(file);
+        loaded.map_err(|error| start_error::StartError::Apply(error.to_string()))?;
     }
     settings.server_tls(Arc::new(OsDisk), clock::clock())?;
     Ok(settings)
@@ -228,6 +240,17 @@ fn server(
         .and_then(|settings| refuse_with_disks(settings, words, old))
         .and_then(|settings| Ok(Settings { node: rejoin::prepare(settings.node, old, &OsDisk)?, ..settings }))
         .and_then(|settings| run::server(&settings, words));
+    exit_code(outcome)
+}
+
+fn temporary_server(given: SettingsSource) -> Result<(), start_error::StartError> {
+    esker_env::write_privately();
+    let directory = temporary::Directory::choose()?;
+    let settings = Settings::temporary(given, directory.path())?;
+    run::server(&settings, &Words { index: IndexStart::Recover, replaced: Vec::new() })
+}
+
+fn exit_code(outcome: Result<(), start_error::StartError>) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -7,6 +7,7 @@ use crate::disk_nodes::{self, DiskNodes, ProcessParts};
 use crate::process_nodes::Nodes;
 use crate::restart::IndexAtStart;
 use crate::settings::Settings;
+use crate::setup::{RootAccess, Setup};
 use crate::signals::{self, Signals};
 use crate::telemetry::{self, Metrics};
 use esker_cluster::ErasureMemory;
@@ -18,7 +19,7 @@ use esker_node::metadata_client::RemoteParts;
 use esker_node::node::Backend;
 use esker_node::node_network;
 use esker_node::open_stores::{Words, World};
-use esker_node::probe::ConsoleProbe;
+use esker_node::probe::{ConsoleProbe, SETTING_UP};
 use esker_node::root::{self, OwnKeys};
 use esker_node::settings::Disks;
 use esker_node::stand_in::StandIn;
@@ -58,8 +59,9 @@ pub(crate) fn server(settings: &Settings, words: &Words) -> Result<(), StartErro
         let _on_runtime = runtime.enter();
         telemetry::start_log(settings)?
     };
-    // The node of a disk restarts by itself.
-    let index = settings.node.disks.is_none().then(|| IndexAtStart::read(&settings.node));
+    // The node of a disk restarts by itself, and a temporary server would come back as another store.
+    let restarts = settings.node.disks.is_none() && !settings.is_temporary;
+    let index = restarts.then(|| IndexAtStart::read(&settings.node));
     let result = runtime.block_on(run(settings, words));
     if let Some(spans) = spans {
         spans.end();
@@ -83,7 +85,25 @@ struct Sockets {
     cluster: Option<Listener>,
 }
 
+/// Where the sockets for clients are bound.
+#[derive(Clone, Copy)]
+struct Addresses {
+    s3: Option<SocketAddr>,
+    websites: Option<SocketAddr>,
+    console: SocketAddr,
+    metrics: Option<SocketAddr>,
+}
+
 impl Sockets {
+    fn addresses(&self) -> Result<Addresses, StartError> {
+        Ok(Addresses {
+            s3: self.s3.as_ref().map(local_address).transpose()?,
+            websites: self.websites.as_ref().map(local_address).transpose()?,
+            console: local_address(&self.console.console)?,
+            metrics: self.console.metrics.as_ref().map(local_address).transpose()?,
+        })
+    }
+
     async fn bind(settings: &Settings) -> Result<Sockets, StartError> {
         let s3 = match settings.node.cluster.roles.has(NodeRole::Gateway) {
             true => Some(listen("address", &settings.address).await?),
@@ -155,7 +175,8 @@ struct Ways {
 async fn run(settings: &Settings, words: &Words) -> Result<(), StartError> {
     // Before anything else: the first process of a container gets no signal that it has not asked for.
     let mut signals = Signals::new().map_err(StartError::Signals)?;
-    signals::ignore_reload_signals().map_err(StartError::Signals)?;
+    let others = if settings.is_temporary { signals::stop_on_hangup } else { signals::ignore_reload_signals };
+    others().map_err(StartError::Signals)?;
     let running = tokio::select! {
         running = start(settings, words) => running?,
         // The rest is dropped as in a crash, which is safe at any moment.
@@ -190,9 +211,7 @@ fn take_precautions(settings: &Settings) {
 
 /// Every disk's node has its own caches of open files, and a few of them exceed the usual soft limit of 1024.
 fn raise_open_file_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+    if let Err(error) = esker_env::os::raise_open_file_limit() {
         tracing::warn!(%error, "can't raise the limit of open files");
     }
 }
@@ -202,6 +221,7 @@ fn world(settings: &Settings, metrics: Metrics) -> World {
     let (real, history) = (World::real(), Arc::<MetricHistory>::default());
     tokio::spawn(history.clone().record(move || metrics.render(), real.clock.clone()));
     World {
+        hooks: if settings.is_temporary { Arc::new(crate::temporary::SmallLog) } else { real.hooks },
         erasure_memory: ErasureMemory::new(settings.erasure_memory_bytes),
         metric_history: Arc::new(move || history.to_json()),
         ..real
@@ -209,6 +229,8 @@ fn world(settings: &Settings, metrics: Metrics) -> World {
 }
 
 async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
+    // A mistake in the file is told before any data is touched.
+    let setup = Setup::load(settings)?;
     take_precautions(settings);
     raise_open_file_limit();
     let metrics = telemetry::start_metrics(settings)?;
@@ -216,10 +238,9 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let world = world(settings, metrics.clone());
     let tls = serve_tls(settings, &world)?;
     // Bound first: a second server on the same address is told so before it touches any data.
-    let Sockets { s3, websites, console, cluster } = Sockets::bind(settings).await?;
-    let addresses = (s3.as_ref().map(local_address).transpose()?, local_address(&console.console)?);
-    let metrics_address = console.metrics.as_ref().map(local_address).transpose()?;
-    let website_address = websites.as_ref().map(local_address).transpose()?;
+    let sockets = Sockets::bind(settings).await?;
+    let addresses = sockets.addresses()?;
+    let Sockets { s3, websites, console, cluster } = sockets;
     let waiting = Arc::<Waiting>::default();
     let rendered = metrics.clone();
     let ways = Ways::default();
@@ -228,6 +249,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         waiting.clone(),
         ways.announced.clone(),
     ));
+    probe.setup.send_replace(setup.as_ref().map(|_| SETTING_UP.to_owned()));
     tokio::spawn(crate::systemd::report_start(probe.clone()));
     let starting = ways.started.child_token();
     if let Some(s3) = &s3 {
@@ -261,10 +283,10 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     store_record::keep(&settings.node, world.disk.clone(), cluster, probe.unrecorded_store.clone()).await;
     let scheme = if tls.is_some() { "https" } else { "http" };
     ways.started.cancel();
-    let serving = s3.zip(addresses.0).map(|(s3, address)| {
+    let serving = s3.zip(addresses.s3).map(|(s3, address)| {
         let components = components(&world, &backend, own_keys.as_ref(), audit, probe.clone());
-        let ports = crate::console::ports(settings, address, addresses.1);
-        let website_port = website_address.map(|address| address.port());
+        let ports = crate::console::ports(settings, address, addresses.console);
+        let website_port = addresses.websites.map(|address| address.port());
         let gateway = Gateway::new(
             components,
             esker_gateway::Settings { ports, website_port, ..gateway_settings(settings, cluster, tls) },
@@ -272,30 +294,23 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         esker_node::background::start_user_jobs(&gateway, backend.load, &ways.stop);
         let ports = (address.port(), website_port);
         console_ports.open_pages(gateway.local_client(), ports, settings, &world);
-        let objects = gateway.objects();
+        let root = RootAccess::to(&gateway);
         // The console has its own listener, which was there before the gateway and stays longer.
-        (tokio::spawn(gateway.run(Listeners { s3, console: None, websites }, ways.stop.clone())), objects)
+        (tokio::spawn(gateway.run(Listeners { s3, console: None, websites }, ways.stop.clone())), root)
     });
-    let (serving, objects) = serving.unzip();
+    let (serving, root) = serving.unzip();
 
     let mut ends = nodes.ends();
-    let keys = match await_keys(&nodes, &mut ends, addresses.0.map(|_| &*probe)).await {
+    let keys = match complete_start(&nodes, &mut ends, &probe, root, setup).await {
         Ok(keys) => keys,
         Err(end) => {
             leave(nodes);
             return Err(end);
         }
     };
-    if let Some(objects) = objects.filter(|_| keys.agreement.is_some()) {
-        // The gateway may have read root's keys before this start replaced them.
-        objects.identities.look_now().await;
-    }
     // Before the banner, whose readers may probe at once.
     ways.announced.cancel();
-    if let Some(address) = website_address {
-        banner::websites(scheme, address);
-    }
-    announce(settings, &nodes, keys, scheme, (addresses.0, addresses.1, metrics_address));
+    announce(settings, &nodes, keys, scheme, addresses);
     Ok(Running { nodes, ends, serving, console, ways })
 }
 
@@ -321,7 +336,7 @@ impl Process<'_> {
         let attachment = Attachment::Process(listener);
         let unjoined_node =
             UnjoinedNode::open(&settings.node, world, attachment, self.waiting.clone()).await?;
-        if unjoined_node.dir.origin() == Origin::Created {
+        if unjoined_node.dir.origin() == Origin::Created && !settings.is_temporary {
             // Whoever expected data looks for a disk that is not mounted.
             let _ = esker_cli::terminal::answer(&format!(
                 "New store in {}\n",
@@ -371,6 +386,30 @@ impl Process<'_> {
     }
 }
 
+/// Does what is left between serving and being ready. `root` is none without the gateway role.
+async fn complete_start(
+    nodes: &Nodes,
+    ends: &mut Ends,
+    probe: &ConsoleProbe,
+    root: Option<RootAccess>,
+    setup: Option<Setup<'_>>,
+) -> Result<KeyReport, StartError> {
+    let keys = await_keys(nodes, ends, root.as_ref().map(|_| probe)).await?;
+    let Some(root) = root else { return Ok(keys) };
+    if keys.agreement.is_some() {
+        // The gateway may have read root's keys before this start replaced them.
+        root.identities.look_at_once().await;
+    }
+    if let Some(setup) = setup {
+        tokio::select! {
+            done = Box::pin(setup.run(root, keys.origin, probe.setup.clone())) => done?,
+            end = stop::failure(ends) => return Err(end),
+            () = nodes.rebuild_due() => return Err(StartError::Rebuild),
+        }
+    }
+    Ok(keys)
+}
+
 /// Waits until the gateway, if there is one with this probe, is ready, and until its keys are known to fit.
 async fn await_keys(
     nodes: &Nodes,
@@ -404,17 +443,18 @@ fn announce(
     nodes: &Nodes,
     keys: KeyReport,
     scheme: &'static str,
-    (s3, console, metrics): (Option<SocketAddr>, SocketAddr, Option<SocketAddr>),
+    Addresses { s3, websites, console, metrics }: Addresses,
 ) {
     let endpoint = settings.node.cluster.endpoint.as_ref();
     if let Nodes::Disks(nodes) = nodes {
         let disks = nodes.disks().states().borrow().clone();
         banner::disks(&disks, nodes.achieved().filter(|_| endpoint.is_none()));
     }
-    if settings.node.key_ring.is_some() && s3.is_some() {
+    if settings.node.key_ring.is_some() && s3.is_some() && !settings.is_temporary {
         banner::key_ring(keys.ring.as_ref());
     }
-    banner::ready(&Ready {
+    let ready = Ready {
+        websites,
         scheme,
         s3,
         console,
@@ -426,7 +466,11 @@ fn announce(
         own: keys.own.as_ref(),
         agreement: keys.agreement,
         key_file: &keys.key_file,
-    });
+    };
+    match settings.is_temporary {
+        true => banner::temporary(&ready, &settings.node.data_dirs.system),
+        false => banner::ready(&ready),
+    }
 }
 
 /// Waits until the node is told to stop, and stops it well.
@@ -572,8 +616,10 @@ fn components(
 /// Waits until requests can be served, for a bounded time.
 async fn await_ready(probe: &ConsoleProbe) {
     let ready = async {
+        // A new node on its own needs only a few commits.
+        let began = tokio::time::Instant::now();
         while probe.check_node().is_err() {
-            tokio::time::sleep(READY_PAUSE).await;
+            tokio::time::sleep((began.elapsed() / 20).clamp(Duration::from_millis(1), READY_PAUSE)).await;
         }
     };
     if tokio::time::timeout(READY_TIMEOUT, ready).await.is_err()

@@ -48,6 +48,16 @@ pub(crate) fn ignore_reload_signals() -> io::Result<()> {
     Ok(())
 }
 
+/// Treats SIGHUP as SIGTERM, so that a closed terminal leaves no temporary store behind.
+pub(crate) fn stop_on_hangup() -> io::Result<()> {
+    let mut hangups = signal(SignalKind::hangup())?;
+    tokio::spawn(async move {
+        hangups.recv().await?;
+        rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::TERM).ok()
+    });
+    Ok(())
+}
+
 /// Waits for the next signal; an error is the node's own failure.
 pub(crate) async fn wait(signals: &mut Signals, ends: &mut Ends) -> Result<(), StartError> {
     tokio::select! {

@@ -20,6 +20,7 @@ macro_rules! over_http_and_https {
 }
 
 mod applications;
+mod apply;
 mod aws_cli;
 mod aws_cli_2;
 mod aws_cli_files;
@@ -28,6 +29,7 @@ mod boto3;
 mod brokers;
 mod browser;
 mod denials;
+mod fixture;
 mod mc;
 mod opentofu;
 mod profiles;

@@ -8,6 +8,8 @@
 )]
 
 mod accounts;
+mod apply;
+mod apply_at_start;
 mod backup;
 mod batch;
 mod bench;
@@ -70,6 +72,7 @@ mod space;
 mod status;
 mod stopping;
 mod sub_resources;
+mod temporary;
 mod terminal;
 mod tls;
 mod undo;

@@ -41,8 +41,8 @@ Keep files with secrets to the process's user (`chmod 600`); a node warns about 
 const DEFAULT: &str = "[default: ";
 
 /// What an operator says of one start alone: neither by a variable nor by the file, where it would stay.
-const SAID_ONCE: [&str; 4] =
-    ["--check-config", "--rebuild-blob-index", "--replace-data-dir", "--rejoin-as-new"];
+const SAID_ONCE: [&str; 5] =
+    ["--temporary", "--check-config", "--rebuild-blob-index", "--replace-data-dir", "--rejoin-as-new"];
 
 /// A setting as it is told.
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use esker_cluster::ErasureMemory;
 use esker_gateway::{RequestLimits, Transitions};
 use esker_kv::EngineKind;
 use esker_node::settings::{NewStore, RootKeys, SpaceSharing, UpgradeEnd, WithoutData};
-use esker_types::VersioningState;
+use esker_types::{BucketName, VersioningState};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -78,6 +78,10 @@ impl SettingsSource {
         };
         Ok(Settings {
             node,
+            is_temporary: false,
+            // Compose passes on an unset variable as an empty one.
+            apply: self.apply.filter(|path| !path.is_empty()).map(Into::into),
+            buckets: buckets(&self.bucket)?,
             address: listen("address", self.address.as_deref().unwrap_or("127.0.0.1:9000"))?,
             console_address: listen(
                 "console_address",
@@ -117,6 +121,12 @@ impl SettingsSource {
             remarks: Vec::new(),
         })
     }
+}
+
+fn buckets(given: &[String]) -> Result<Vec<BucketName>, SettingsError> {
+    let parse =
+        |name| BucketName::parse(name).map_err(|error| invalid("bucket", format!("{name:?}: {error}")));
+    given.iter().map(|name| name.trim()).filter(|name| !name.is_empty()).map(parse).collect()
 }
 
 fn space_sharing(given: Option<&str>) -> Result<SpaceSharing, SettingsError> {

@@ -20,6 +20,7 @@ mod secrets;
 mod sign_on;
 mod signatures;
 mod source;
+mod temporary;
 mod tls;
 mod values;
 mod websites;
@@ -31,7 +32,7 @@ pub(crate) use names::{FORMER, flag};
 pub(crate) use names::{former_names, with_former_variables};
 pub(crate) use pages::PageSettings;
 pub(crate) use requests::Collector;
-pub(crate) use source::SettingsSource;
+pub(crate) use source::{CLUSTER, SettingsSource};
 
 use crate::audit_log::AuditTarget;
 use clap::ValueEnum;
@@ -39,8 +40,9 @@ use esker_gateway::{AccessLog, Acls, IpRange, PrivateIssuer, RequestLimits, Sign
 use esker_node::settings::{MissingKeys, Settings as NodeSettings, SettingsError, invalid};
 use esker_s3::bucket_encryption::CustomerKeys;
 use esker_tls::CertificateFiles;
+use esker_types::BucketName;
 use serde::Deserialize;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use websites::WebsiteSettings;
 
@@ -101,6 +103,10 @@ impl From<SseC> for CustomerKeys {
 #[derive(Clone, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) node: NodeSettings,
+    /// Whether the store ends with the process.
+    pub(crate) is_temporary: bool,
+    pub(crate) apply: Option<PathBuf>,
+    pub(crate) buckets: Vec<BucketName>,
     pub(crate) address: String,
     pub(crate) console_address: String,
     /// None: probes and metrics are at the console's address.

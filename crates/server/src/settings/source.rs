@@ -10,7 +10,7 @@ use serde::Deserialize;
 use std::path::{Path, PathBuf};
 
 /// The heading of the settings that are about other nodes.
-const CLUSTER: &str = "Cluster";
+pub(crate) const CLUSTER: &str = "Cluster";
 
 /// What one source says of the settings. Everything is optional: another source or the default fills the gaps.
 #[derive(Args, Clone, Debug, Default, Deserialize)]
@@ -163,6 +163,16 @@ pub(crate) struct SettingsSource {
         hide_possible_values = true
     )]
     pub(super) new_buckets: Option<NewBuckets>,
+
+    /// File that declares buckets, users and more, as for `esker apply`. If it has changed, it is applied before the node is
+    /// ready, without reviving revoked users or keys [default: no file]
+    #[arg(long, env = "ESKER_APPLY", value_name = "FILE")]
+    pub(super) apply: Option<String>,
+
+    /// Bucket that each start creates if it is missing, before the node is ready; may be repeated
+    #[arg(long, env = "ESKER_BUCKET", value_name = "NAME", value_delimiter = ',')]
+    #[serde(deserialize_with = "list")]
+    pub(super) bucket: Vec<String>,
 
     /// Whether lifecycle rules may change the storage class. Such a rule does nothing; it is kept for
     /// clients that insist on it [default: refuse]
@@ -504,6 +514,8 @@ impl SettingsSource {
             sso_userinfo: self.sso_userinfo.or(other.sso_userinfo),
             signature_v2: self.signature_v2.or(other.signature_v2),
             new_buckets: self.new_buckets.or(other.new_buckets),
+            apply: self.apply.or(other.apply),
+            bucket: filled(self.bucket, other.bucket),
             lifecycle_transitions: self.lifecycle_transitions.or(other.lifecycle_transitions),
             acls: self.acls.or(other.acls),
             sse_c: self.sse_c.or(other.sse_c),
