@@ -38,6 +38,8 @@ x-environment: &environment
   ESKER_CLUSTER_LISTEN: 0.0.0.0:9100
   ESKER_REGION: ${ESKER_REGION:-us-east-1}
   ESKER_NEW_BUCKETS: ${ESKER_NEW_BUCKETS:-unversioned}
+  ESKER_APPLY: ${ESKER_APPLY:-}
+  ESKER_BUCKET: ${ESKER_BUCKET:-}
   # The nodes' console ports are for the load balancer and Prometheus alone.
   ESKER_CONSOLE_PAGES: "off"
   # Two disks: the first is the system's, and the second may fail alone. On a machine for each node, mount a disk at each. On
@@ -66,6 +68,7 @@ services:
       - node1-data:/data
       - node1-data-2:/data-2
       - node1-state:/state
+      - ./store:/store:ro
     networks:
       clients:
       cluster: {aliases: [node1.cluster]}
@@ -80,6 +83,7 @@ services:
       - node2-data:/data
       - node2-data-2:/data-2
       - node2-state:/state
+      - ./store:/store:ro
     networks:
       clients:
       cluster: {aliases: [node2.cluster]}
@@ -94,6 +98,7 @@ services:
       - node3-data:/data
       - node3-data-2:/data-2
       - node3-state:/state
+      - ./store:/store:ro
     networks:
       clients:
       cluster: {aliases: [node3.cluster]}
@@ -110,6 +115,7 @@ services:
     volumes:
       - node4-data:/data
       - node4-data-2:/data-2
+      - ./store:/store:ro
     networks:
       clients:
       cluster: {aliases: [node4.cluster]}

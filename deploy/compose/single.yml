@@ -14,6 +14,8 @@ services:
       ESKER_ROOT_SECRET_KEY: ${ESKER_ROOT_SECRET_KEY:?set it in .env, see .env.example}
       ESKER_REGION: ${ESKER_REGION:-us-east-1}
       ESKER_NEW_BUCKETS: ${ESKER_NEW_BUCKETS:-unversioned}
+      ESKER_APPLY: ${ESKER_APPLY:-}
+      ESKER_BUCKET: ${ESKER_BUCKET:-}
       # Records that there is a store, so that a missing volume or an unmounted disk does not become a new one.
       ESKER_STATE_DIR: /state
       ESKER_REQUIRE_DATA: ${ESKER_REQUIRE_DATA:-false}
@@ -26,6 +28,7 @@ services:
     volumes:
       - data:/data
       - state:/state
+      - ./store:/store:ro
     restart: unless-stopped
     # Requests under way may take 30 s (ESKER_DRAIN_TIMEOUT); the rest is for closing what is on disk.
     stop_grace_period: 60s

@@ -38,7 +38,7 @@ pub(crate) fn lose_data(project: &Project, service: &str) {
     let inspected = project.container(service).inspect();
     project.compose_ok(&["rm", "--stop", "--force", service]);
     for mount in inspected["Mounts"].as_array().expect("a list") {
-        if mount["Destination"] != "/state" {
+        if mount["Type"] == "volume" && mount["Destination"] != "/state" {
             docker_ok(&["volume", "rm", mount["Name"].as_str().expect("a volume")]);
         }
     }

@@ -3,15 +3,18 @@
 use super::cluster::lose_data;
 use e2e::bucket::{Bucket, State};
 use e2e::compose::{Env, PATIENCE, Project};
+use e2e::http::send;
 use e2e::program::python;
+use e2e::request::Request;
 use e2e::server::scratch_dir;
 use e2e::{bucket, sdk};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_node_keeps_everything_when_its_container_is_made_anew() {
-    let project = Project::start(&Env::of("single.yml"));
+    let project = Project::start(&Env::of("single.yml").with("ESKER_APPLY", "/store/store.toml"));
     project.container("esker").await_healthy(PATIENCE);
     let published = project.published("esker");
+    send(&published, Request::new("HEAD", "/uploads")).expect_status(200);
     python(&published, "restore.py", &[&bucket::unique_name()]).success();
     let kept = Bucket::create(&published, State::Enabled).await;
     kept.put("key", b"first").await;
