@@ -42,7 +42,7 @@ pub enum RunError {
 pub struct Context {
     /// How much to do.
     pub scale: Scale,
-    esker: PathBuf,
+    pub(super) esker: PathBuf,
     floor: PathBuf,
     baseline: Option<PathBuf>,
     scratch: PathBuf,

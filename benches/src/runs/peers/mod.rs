@@ -8,6 +8,7 @@ mod mixed;
 mod others;
 mod report;
 mod spinning;
+mod start;
 mod stores;
 
 pub use isolation::{Disks, isolated, set_up_network};
@@ -60,6 +61,10 @@ pub async fn compare(
             progress(&format!("mixed: {}", store.name));
             report.mixed.push(mixed::measure(cx, &store).await.map_err(|error| store.failed(&error))?);
         }
+    }
+    if chosen("start") && peers.contains(&Peer::Minio) {
+        progress("start");
+        report.start = start::measure(cx).await?;
     }
     Ok(report)
 }

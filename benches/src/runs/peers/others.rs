@@ -62,7 +62,7 @@ fn command(program: &str, dir: &Path) -> Command {
 }
 
 /// An unused address. SeaweedFS names sockets in `/tmp` after its ports, so they also differ from those of other runs.
-fn address() -> SocketAddr {
+pub(super) fn address() -> SocketAddr {
     static TAKEN: AtomicU16 = AtomicU16::new(0);
     let first = 10_000 + u16::try_from(std::process::id() % 100).unwrap_or_default() * 200;
     SocketAddr::from((HOST, first + TAKEN.fetch_add(1, Ordering::Relaxed)))

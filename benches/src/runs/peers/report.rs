@@ -15,6 +15,8 @@ pub struct Report {
     pub(super) versions: Vec<(&'static str, Option<String>)>,
     pub(super) comparisons: Vec<Comparison>,
     pub(super) mixed: Vec<Mixed>,
+    /// Empty unless starts were timed.
+    pub(super) start: String,
 }
 
 /// All stores under one load.
@@ -78,7 +80,7 @@ impl Comparison {
 impl Report {
     /// Whether nothing was measured.
     pub fn is_empty(&self) -> bool {
-        self.comparisons.is_empty() && self.mixed.is_empty()
+        self.comparisons.is_empty() && self.mixed.is_empty() && self.start.is_empty()
     }
 
     /// All tables.
@@ -91,7 +93,16 @@ impl Report {
             + ". Only MinIO runs on three nodes.\n";
         let [one_node, three_nodes, spinning] = Setup::ALL.map(|setup| self.rates(setup));
         let caveat = if spinning.is_empty() { String::new() } else { spinning::caveat() };
-        let sections = [versions, one_node, three_nodes, spinning, caveat, self.tails(), self.costs()];
+        let sections = [
+            versions,
+            one_node,
+            three_nodes,
+            spinning,
+            caveat,
+            self.tails(),
+            self.start.clone(),
+            self.costs(),
+        ];
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
