@@ -1,10 +1,10 @@
 //! Reads a version's headers and bytes, pinned to what the list showed, and confirms removals (import 5, 8, 10).
 
+use super::bucket::ListStyle;
 use super::parts::part_count;
 use super::store::header;
 use super::{
-    DataStream, Description, KeyVersions, Obstacle, Product, S3Bucket, SourceEncryption, SourceError,
-    SourceVersion,
+    DataStream, Description, KeyVersions, Obstacle, S3Bucket, SourceEncryption, SourceError, SourceVersion,
 };
 use crate::{Body, Error, Method, Request, StatusCode};
 use bytes::Bytes;
@@ -24,7 +24,8 @@ impl S3Bucket {
     /// A request that fails if the version has been replaced, as a null version can be.
     pub(super) fn pinned(&self, method: Method, key: &str, version: &SourceVersion) -> Request {
         // SeaweedFS tests the condition against the current version. There `check_identity` alone notices a replacement.
-        let is_unpinned = version.etag.is_empty() || self.product() == Product::SeaweedFs;
+        // Behind a proxy, only the style of its lists reveals it.
+        let is_unpinned = version.etag.is_empty() || self.style == ListStyle::Folders;
         let etag = if is_unpinned { String::new() } else { format!("\"{}\"", version.etag) };
         self.request(method, key, &version.id).header("if-match", &etag)
     }
