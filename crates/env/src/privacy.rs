@@ -1,11 +1,11 @@
 //! Who else can read what a process writes.
 
-use rustix::fs::Mode;
+use rustix::fs::{Mode, RawMode};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 /// What groups and other users may not do with new files and directories: anything.
-const UMASK: u32 = 0o077;
+const UMASK: RawMode = 0o077;
 const EVERYBODY_READS: u32 = 0o004;
 const EVERYBODY_ENTERS: u32 = 0o001;
 

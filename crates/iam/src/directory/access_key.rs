@@ -104,10 +104,11 @@ impl Directory {
 
     /// Who signs with a key. `None`: its user, or a policy that would limit it, is gone.
     pub fn caller_of_key(&self, key: &AccessKey) -> Option<Arc<Caller>> {
-        if let (tables, caller) = &*key.caller.read().unwrap_or_else(PoisonError::into_inner)
-            && tables.as_ptr() == Arc::as_ptr(&self.tables)
         {
-            return caller.clone();
+            let (tables, caller) = &*key.caller.read().unwrap_or_else(PoisonError::into_inner);
+            if tables.as_ptr() == Arc::as_ptr(&self.tables) {
+                return caller.clone();
+            }
         }
         let caller = self.collect_caller(key).map(Arc::new);
         *key.caller.write().unwrap_or_else(PoisonError::into_inner) =
