@@ -87,6 +87,9 @@ metadata:
     app.kubernetes.io/instance: esker
     app.kubernetes.io/version: "0.6.0-dev"
     app.kubernetes.io/component: nodes
+  annotations:
+    # Without their names, the pods of an uninstalled release would wait for one another until their timeout.
+    helm.sh/resource-policy: keep
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

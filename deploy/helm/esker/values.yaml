@@ -32,6 +32,13 @@ settings:
   # By default, large objects are erasure-coded from four nodes on (docs/erasure.md). Only read at the first install.
   # erasure: "off"
 
+# Buckets, users and the like that exist by the time the pods are ready (docs/apply.md).
+apply:
+  # The text of the file: --set-file apply.file=store.toml. Changing it replaces the pods one by one.
+  file: ""
+  # Names of existing Secrets. The file can refer to each of their entries as { env = "KEY" } or as { file = "KEY" }.
+  secrets: []
+
 # More environment variables of the nodes, as Kubernetes has them.
 env: []
 

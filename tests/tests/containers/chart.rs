@@ -134,9 +134,9 @@ fn index_volumes_have_their_own_class_and_size_and_go_with_a_pod_that_is_removed
 }
 
 #[test]
-fn the_values_of_a_chart_without_index_volumes_still_render() {
+fn the_values_of_a_chart_without_index_volumes_or_a_declaration_still_render() {
     let rendered = |values: &[&str]| Chart::new("esker").set(values).template(&[]).success();
-    assert_eq!(rendered(&["storage.index=null"]), rendered(&[]));
+    assert_eq!(rendered(&["storage.index=null", "apply=null"]), rendered(&[]));
 }
 
 #[test]
@@ -263,6 +263,9 @@ fn values_that_can_not_work_are_refused_with_the_reason() {
         (&["storage.index.disks=1"], "needs storage.nodePerDisk"),
         (&["storage.index.disks=4", "storage.nodePerDisk=true"], "maximum"),
         (&["settings.metrics_address=127.0.0.1:9002"], "can't probe a loopback address"),
+        (&["apply.file=store.toml"], "use --set-file"),
+        (&["apply.file=[buckets.logs]", "image.tag=0.5.0"], "0.6 or later"),
+        (&["apply.secrets={keys}"], "needs apply.file"),
         (&["backup.keep=0"], "minimum"),
         (&["backup.bucket=/data"], "does not match pattern"),
         (&["backup.schedule=@daily", "backup.secret=keys"], "either backup.bucket or backup.claim"),

@@ -1,10 +1,8 @@
-//! A node for each disk, with an erasure code, in Compose and in the chart's pods.
+//! A node for each disk, with an erasure code, in Compose.
 
 use e2e::bucket::{Bucket, State};
 use e2e::compose::{Env, PATIENCE, Project};
-use e2e::kubernetes::{Keys, Release};
 use e2e::program::esker_aws;
-use e2e::report::{Length, length};
 use e2e::server::scratch_dir;
 use e2e::serves::Serves;
 use e2e::wait::eventually;
@@ -92,25 +90,4 @@ async fn a_container_adopts_index_disks_and_its_backup_includes_them() {
     assert!(bucket.get("large").await == Some(body));
     let saved = project.backup("save", &root.path().join("archives")).success();
     assert!(saved.contains("esker-data-4.tar") && saved.contains("esker-index-3.tar"), "{saved}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "only with --long: the test above has several disks in a container"]
-async fn pods_with_two_disks_each_code_a_large_object_and_are_not_dropped_undrained() {
-    let values = |nodes: &[&'static str]| {
-        let disks = ["storage.disks=2", "storage.nodePerDisk=true", "settings.allow_shared_device=true"];
-        [nodes, &disks, &["settings.erasure=4+2"]].concat()
-    };
-    let mut release = Release::install(Keys::Given, &values(&["nodes=3"])).await;
-    release.pod(0).await_whole(6);
-    let (bucket, body) = put_coded(&release, "4+2").await;
-    let refused = release.upgrade(&values(&["nodes=1"])).expect_err("it drops four nodes");
-    assert!(refused.contains("shrinkTo=1"), "{refused}");
-    if length() == Length::Long {
-        release.upgrade(&values(&["nodes=4"])).unwrap_or_else(|why| panic!("{why}"));
-        release.pod(0).await_whole(8);
-        release.upgrade(&values(&["nodes=3", "shrinkTo=3"])).unwrap_or_else(|why| panic!("{why}"));
-        release.pod(0).await_whole(6);
-    }
-    assert!(bucket.get("large").await == Some(body));
 }

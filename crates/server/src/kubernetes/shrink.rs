@@ -32,7 +32,8 @@ pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
         return Err(KubernetesError::Failed(format!(
             "{set} would shrink from {pods} pods to {nodes} and lose the nodes {}; nothing was changed. To keep them, \
              upgrade with nodes={pods}. To drain them and delete their volumes, upgrade with nodes={nodes} and \
-             shrinkTo={nodes}; a rollback works after that",
+             shrinkTo={nodes}; a rollback works after that. If Helm reports another operation in progress, first \
+             roll back to the revision that `helm history` shows as deployed",
             members.join(", ")
         )));
     }

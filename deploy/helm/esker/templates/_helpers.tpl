@@ -27,6 +27,11 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end -}}
 
+{{/* Not empty if the image's tag names a release before 0.6. */}}
+{{- define "esker.isOldImage" -}}
+{{ regexFind "^v?0\\.[0-5]([^0-9]|$)" (.Values.image.tag | default "") }}
+{{- end -}}
+
 {{/* The headless service: pods call one another POD.SERVICE. */}}
 {{- define "esker.nodes" -}}
 {{ include "esker.name" . }}-nodes
@@ -178,4 +183,34 @@ nodeSelector:
 tolerations:
   {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- end -}}
+
+{{/* The variables to which apply.file may refer. Nodes must still restart once such a Secret is deleted. */}}
+{{- define "esker.applyEnv" -}}
+{{- with .Values.apply.secrets -}}
+envFrom:
+  {{- range . }}
+  - secretRef:
+      name: {{ quote . }}
+      optional: true
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The pod's annotation esker/apply as store.toml, with the files to which it may refer. */}}
+{{- define "esker.applyVolume" -}}
+- name: apply
+  projected:
+    defaultMode: 0440
+    sources:
+      {{- range .Values.apply.secrets }}
+      - secret:
+          name: {{ quote . }}
+          optional: true
+      {{- end }}
+      - downwardAPI:
+          items:
+            - path: store.toml
+              fieldRef:
+                fieldPath: metadata.annotations['esker/apply']
 {{- end -}}

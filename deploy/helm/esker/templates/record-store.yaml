@@ -7,8 +7,7 @@ A ConfigMap without an owner is given to the StatefulSet. Some clusters let only
 
 With --reuse-values from an older chart, recordStore is missing, which means true. Images before 0.6 lack the command.
 */}}
-{{- $isOldImage := regexMatch "^v?0\\.[0-5]([^0-9]|$)" (.Values.image.tag | default "") }}
-{{- if and (ne (toString .Values.recordStore) "false") (not $isOldImage) }}
+{{- if and (ne (toString .Values.recordStore) "false") (not (include "esker.isOldImage" .)) }}
 {{- $name := include "esker.name" . }}
 {{- $rules := list (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list $name) "verbs" (list "get")) }}
 {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "verbs" (list "create")) }}

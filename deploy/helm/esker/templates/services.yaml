@@ -41,6 +41,9 @@ metadata:
   labels:
     {{- include "esker.labels" . | nindent 4 }}
     app.kubernetes.io/component: nodes
+  annotations:
+    # Without their names, the pods of an uninstalled release would wait for one another until their timeout.
+    helm.sh/resource-policy: keep
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

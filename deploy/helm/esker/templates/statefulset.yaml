@@ -10,6 +10,21 @@
 {{- if and $indexDisks (not .Values.storage.nodePerDisk) }}
 {{- fail "storage.index.disks needs storage.nodePerDisk=true" }}
 {{- end }}
+{{- $apply := .Values.apply | default dict }}
+{{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+{{- if $apply.file }}
+{{- if include "esker.isOldImage" . }}
+{{- fail "apply.file needs an image of 0.6 or later" }}
+{{- else if regexMatch "^[^\\s=#\\[]+$" $apply.file }}
+{{- fail "apply.file takes the text of the file, not its name: use --set-file apply.file=FILE" }}
+{{- else if gt (len $apply.file) 200000 }}
+{{- fail "apply.file has more than 200,000 bytes, which don't fit into a pod: run `esker apply` instead" }}
+{{- end }}
+{{- /* A ConfigMap would change under the pods that are not replaced yet. */}}
+{{- $_ := set $annotations "esker/apply" $apply.file }}
+{{- else if $apply.secrets }}
+{{- fail "apply.secrets needs apply.file" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -31,7 +46,7 @@ spec:
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with .Values.podAnnotations }}
+      {{- with $annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -52,6 +67,9 @@ spec:
           image: {{ include "esker.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [server]
+          {{- if $apply.secrets }}
+          {{- include "esker.applyEnv" . | nindent 10 }}
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -106,6 +124,10 @@ spec:
             {{- if .Values.secret.old }}
             - name: ESKER_OLD_CLUSTER_SECRET_FILE
               value: /etc/esker/old/cluster-secret
+            {{- end }}
+            {{- if $apply.file }}
+            - name: ESKER_APPLY
+              value: /etc/esker/apply/store.toml
             {{- end }}
             {{- $defaults := dict "cluster_listen" "0.0.0.0:9100" "stop_notice" "5s" }}
             {{- if and .Values.ingress.s3.host (not (contains "*" .Values.ingress.s3.host)) }}
@@ -190,10 +212,15 @@ spec:
               mountPath: /etc/esker/old
               readOnly: true
             {{- end }}
+            {{- if $apply.file }}
+            - name: apply
+              mountPath: /etc/esker/apply
+              readOnly: true
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-      {{- if or .Values.tls.secret .Values.secret.old .Values.extraVolumes }}
+      {{- if or .Values.tls.secret .Values.secret.old $apply.file .Values.extraVolumes }}
       volumes:
         {{- with .Values.tls.secret }}
         - name: tls
@@ -208,6 +235,9 @@ spec:
             defaultMode: 0440
             items:
               - {key: cluster-secret, path: cluster-secret}
+        {{- end }}
+        {{- if $apply.file }}
+        {{- include "esker.applyVolume" . | nindent 8 }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

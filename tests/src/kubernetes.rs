@@ -32,12 +32,6 @@ impl Chart {
         self
     }
 
-    /// With `--set-string VALUE` for each: a text of digits stays one.
-    pub fn set_text(mut self, values: &[&str]) -> Chart {
-        self.args.extend(values.iter().flat_map(|value| ["--set-string".to_owned(), (*value).to_owned()]));
-        self
-    }
-
     /// With a file of values.
     pub fn values(mut self, file: &Path) -> Chart {
         self.args.extend(["--values".to_owned(), file.display().to_string()]);
@@ -108,18 +102,5 @@ impl Manifests {
     #[track_caller]
     pub fn set(&self) -> &Value {
         self.of_kind("StatefulSet").next().expect("there is one")
-    }
-
-    /// The jobs of a hook, in their order.
-    pub fn jobs(&self, hook: &str) -> Vec<&Value> {
-        let note = |job: &Value, name: &str| job["metadata"]["annotations"][name].as_str().map(str::to_owned);
-        let is_wanted = |job: &&Value| {
-            note(job, "helm.sh/hook").is_some_and(|hooks| hooks.split(',').any(|one| one == hook))
-        };
-        let mut jobs: Vec<&Value> = self.of_kind("Job").filter(is_wanted).collect();
-        jobs.sort_by_key(|job| {
-            note(job, "helm.sh/hook-weight").map_or(0, |weight| weight.parse::<i32>().expect("a number"))
-        });
-        jobs
     }
 }
