@@ -5,19 +5,28 @@
 #   deploy/debian/package.sh target/dist/esker        writes esker_VERSION_ARCHITECTURE.deb into this folder
 #
 # The binary runs where glibc is not older than here, so build it on the oldest release that is to have it.
+# For a binary of another architecture, append an emulator's command and set DEB_BUILD_OPTIONS=nostrip.
 set -euo pipefail
 umask 022
 
-if [ "$#" -ne 1 ] || [ ! -x "$1" ]; then
-    sed -n 's/^# \{0,1\}//; 2,7p' "$0" >&2
+if [ "$#" -lt 1 ] || [ ! -x "$1" ]; then
+    sed -n 's/^# \{0,1\}//; 2,8p' "$0" >&2
     exit 2
 fi
 binary=$(realpath "$1")
+esker=("${@:2}" "$binary")
 here=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 # To Debian, 1.0~dev comes before 1.0, and 1.0-dev after it.
-version=$("$binary" --version | cut -d ' ' -f 2 | tr - '~')
-architecture=$(dpkg --print-architecture)
+version=$("${esker[@]}" --version | cut -d ' ' -f 2 | tr - '~')
+# The machine in the ELF header.
+case $(od -An -tx1 -j18 -N2 "$binary") in
+    ' 3e 00') architecture=amd64 ;;
+    ' b7 00') architecture=arm64 ;;
+    *) architecture=$(dpkg --print-architecture) ;;
+esac
 glibc=$(grep -ao 'GLIBC_2\.[0-9]*' "$binary" | sort -Vu | tail -n 1)
+depends="libc6 (>= ${glibc#GLIBC_}), passwd"
+if grep -qaF libgcc_s.so.1 "$binary"; then depends+=", libgcc-s1"; fi
 
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
@@ -25,16 +34,19 @@ chmod 755 "$tree"
 
 install -D "$binary" "$tree/usr/bin/esker"
 # Lines for debuggers are most of the binary.
-if command -v strip >/dev/null; then strip --strip-debug "$tree/usr/bin/esker"; fi
+if [[ ${DEB_BUILD_OPTIONS:-} != *nostrip* ]] && command -v strip >/dev/null; then strip --strip-debug "$tree/usr/bin/esker"; fi
 install -D -m 644 "$here/esker.service" "$tree/lib/systemd/system/esker.service"
 install -D -m 640 "$here/esker.toml" "$tree/etc/esker/esker.toml"
 install -D -m 644 "$here/../../LICENSE" "$tree/usr/share/doc/esker/copyright"
+# `cargo xtask dist` puts them there.
+licences=$(dirname "$binary")/THIRD-PARTY-LICENSES
+if [ -f "$licences" ]; then install -m 644 "$licences" "$tree/usr/share/doc/esker"; fi
 
 man=$tree/usr/share/man/man1
 mkdir -p "$man"
-"$binary" man "$man"
+"${esker[@]}" man "$man"
 gzip -9n "$man"/*
-completions() { install -D -m 644 <("$binary" completions "$1") "$tree/usr/share/$2"; }
+completions() { install -D -m 644 <("${esker[@]}" completions "$1") "$tree/usr/share/$2"; }
 completions bash bash-completion/completions/esker
 completions zsh zsh/vendor-completions/_esker
 completions fish fish/vendor_completions.d/esker.fish
@@ -47,7 +59,7 @@ Package: esker
 Version: $version
 Architecture: $architecture
 Maintainer: The Esker project <esker@localhost>
-Depends: libc6 (>= ${glibc#GLIBC_}), libgcc-s1, passwd
+Depends: $depends
 Recommends: ca-certificates
 Installed-Size: $(du -sk "$tree" | cut -f 1)
 Section: net
@@ -56,4 +68,5 @@ Description: versioned object store that speaks S3
  Every version of every object stays, in one agreed order, until someone with
  permission removes it. It runs on one machine or as a cluster.
 END
-dpkg-deb --root-owner-group --build "$tree" "$PWD"
+# Ubuntu's default is zstd, which Debian before 12 can't unpack.
+dpkg-deb -Z"${DPKG_DEB_COMPRESSOR_TYPE:-xz}" --root-owner-group --build "$tree" "$PWD"

@@ -11,6 +11,7 @@ RUN set -eu; \
     ldd /tmp/esker >/tmp/libraries; \
     if grep 'not found' /tmp/libraries; then exit 1; fi; \
     mkdir -p /base/etc /base/usr/share/doc; \
+    mkdir -m 1777 /base/tmp; \
     grep -o '/[^ ]*' /tmp/libraries | grep -v '^/tmp/' | xargs cp --parents --dereference --target-directory=/base; \
     cp --recursive --parents /usr/share/doc/libc6/copyright /usr/share/doc/libgcc-s1/copyright /base; \
     printf '%s\n' 'root:x:0:0:root:/:/nonexistent' 'nonroot:x:65532:65532:nonroot:/:/nonexistent' >/base/etc/passwd; \

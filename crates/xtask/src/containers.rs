@@ -38,11 +38,20 @@ pub(crate) fn images(workspace: &Workspace, binary: &Path) -> Result<Images, Tas
     };
     let context = context(workspace, binary)?;
     build(workspace, BASE, &images.base, &["--build-arg", &format!("DEBIAN={}", images.debian)], &context)?;
-    let args = ["--target", "binary", "--build-arg", &format!("BASE={}", images.base)];
-    build(workspace, IMAGE, &images.esker, &args, &context)?;
+    wrap_binary(workspace, &images.base, &images.esker, &context)?;
     run(docker(&["images", "--filter", &format!("reference={REPOSITORY}/*")])
         .env("DOCKER_CLI_HINTS", "false"))?;
     Ok(images)
+}
+
+/// Builds Esker's image on a base. The context holds the binary `esker` and an empty folder `data`.
+pub(crate) fn wrap_binary(
+    workspace: &Workspace,
+    base: &str,
+    image: &str,
+    context: &Path,
+) -> Result<(), TaskError> {
+    build(workspace, IMAGE, image, &["--target", "binary", "--build-arg", &format!("BASE={base}")], context)
 }
 
 impl Drop for Images {
@@ -52,13 +61,16 @@ impl Drop for Images {
     }
 }
 
+/// [`TaskError::Missing`] without Docker, or the right to use it.
+pub(crate) fn need_docker() -> Result<(), TaskError> {
+    let missing = || TaskError::Missing("no Docker daemon answers (the package docker.io)".to_owned());
+    works("docker", &["info"]).then_some(()).ok_or_else(missing)
+}
+
 fn tools() -> Result<(), TaskError> {
-    let missing = |what: &str| Err(TaskError::Missing(what.to_owned()));
-    if !works("docker", &["info"]) {
-        return missing("no Docker daemon answers (the package docker.io)");
-    }
+    need_docker()?;
     if !works("docker", &["compose", "version"]) && !works("docker-compose", &["version"]) {
-        return missing("Docker has no Compose (the package docker-compose)");
+        return Err(TaskError::Missing("Docker has no Compose (the package docker-compose)".to_owned()));
     }
     Ok(())
 }

@@ -13,6 +13,7 @@ mod build;
 mod check;
 mod cluster;
 mod containers;
+mod dist;
 mod docs;
 mod faults;
 mod fuzz;
@@ -51,7 +52,13 @@ enum Task {
     /// Runs every check and test; changes nothing in the repository
     Verify(VerifyArgs),
     /// Lists the parts of `verify --long`, and the commit at which each last passed on this machine.
-    Parts,
+    Parts {
+        /// Print only their names, as a JSON array.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Makes the files of a release in target/artifacts: tarballs, wheels, Debian packages, images and the chart.
+    Dist(dist::DistArgs),
     /// Checks the rules that no compiler or linter knows.
     Tidy,
     /// Writes what follows from the code: the pages of settings and metrics, and the code of `proto/`.
@@ -119,7 +126,13 @@ fn run(task: Task) -> Result<(), TaskError> {
             runner::verify(&workspace, &options)
         }
         Task::Check(args) => check::check(&workspace, &args),
-        Task::Parts => {
+        Task::Dist(args) => dist::dist(&workspace, &args),
+        Task::Parts { json: true } => {
+            let parts = parts::Part::all(runner::Length::Long);
+            println!("{}", serde_json::Value::from_iter(parts.iter().map(parts::Part::name)));
+            Ok(())
+        }
+        Task::Parts { json: false } => {
             verified::list();
             Ok(())
         }

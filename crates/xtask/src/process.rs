@@ -1,5 +1,6 @@
 //! Running other programs, and the one error type of the tasks.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -85,6 +86,23 @@ pub(crate) fn works(program: &str, args: &[&str]) -> bool {
     let mut command = Command::new(program);
     command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())
+}
+
+/// Looks for programs, each with an argument that makes it do nothing and with Debian's package.
+pub(crate) fn need(tools: &[(&str, &str, &str)]) -> Result<(), TaskError> {
+    match tools.iter().find(|(tool, asked, _)| !works(tool, &[asked])) {
+        None => Ok(()),
+        Some((tool, _, package)) => {
+            Err(TaskError::Missing(format!("{tool} is not installed (Debian's package {package})")))
+        }
+    }
+}
+
+/// This process's `PATH`, with these folders in front.
+pub(crate) fn path_with(folders: &[&Path]) -> OsString {
+    let mut path: OsString = folders.iter().flat_map(|folder| [folder.as_os_str(), ":".as_ref()]).collect();
+    path.extend(std::env::var_os("PATH"));
+    path
 }
 
 pub(crate) fn spawn_error(command: &Command, source: std::io::Error) -> TaskError {

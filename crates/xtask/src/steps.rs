@@ -5,11 +5,11 @@
 
 use crate::build::{self, Build};
 use crate::parts::Part;
-use crate::process::{TaskError, niced, run, works};
+use crate::process::{TaskError, need, niced, path_with, run, works};
 use crate::runner::Length;
 use crate::supervise::{Limits, listed, supervise};
 use crate::test_programs::{self, Priority, TestProgram};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, without_package_variables};
 use crate::{cluster, containers, fuzz, helm, rustdoc, shared, tidy, venv};
 use std::path::Path;
 use std::process::Command;
@@ -17,6 +17,9 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// The module of the scenarios that need network namespaces.
 const PARTITIONS: &str = "partitions::";
+
+/// The module of the tests that run a Kubernetes cluster.
+const KUBERNETES: &str = "kubernetes::";
 
 /// Tests that spend most of their time waiting for the product's timeouts, by their programs. They have a step of their own.
 const WAITING_SCENARIOS: [&str; 2] = ["collect::", "reclaim::"];
@@ -49,12 +52,14 @@ const APPLICATIONS: [&str; 4] = ["applications::", "aws_cli_2::", "mc::", "opent
 const LARGE_FOLDERS: [&str; 2] = ["browser::console_archives", "browser::console_opens_a_large_folder"];
 
 /// What a short run tests with other people's programs: each main program once, and the table of what a Deny covers.
-const CLIENTS_SAMPLE: [&str; 5] = [
+const CLIENTS_SAMPLE: [&str; 7] = [
+    "apply::an_export_of_every_setting",
     "aws_cli_2::",
     "boto3::boto3_sends_trailers",
     "boto3::botocore_can_send_nothing",
     "browser::console_uploads_deletes",
     "denials::",
+    "fixture::",
 ];
 const CONTAINERS_SAMPLE: [&str; 2] = ["cluster::versions_are_walked", "chart::the_plain_manifests"];
 const IMPORTS_SAMPLE: [&str; 1] = ["the_commands_of_the_guide"];
@@ -119,6 +124,8 @@ pub(crate) const STEPS: &[Step] = &[
     step("formatting", Some(10), 1, formatting),
     step("tidy rules", Some(10), 1, |context, _| tidy::check(context.workspace)),
     step("shared dependencies", Some(20), 1, |context, _| shared::check(context.workspace)),
+    step("workflows, licences and sources", None, 1, workflows_and_licences),
+    step("macOS, with the oldest Rust", None, 1, macos),
     step("compilation of programs", Some(1200), 1, |context, _| context.build().map(drop)),
     step("fuzzing, briefly", Some(50), 1, fuzzing),
     step("compilation of tests, and clippy", Some(3000), 1, |context, _| {
@@ -129,6 +136,7 @@ pub(crate) const STEPS: &[Step] = &[
     step("documentation", Some(900), 1, documentation),
     step("end to end: long waits", Some(600), 1, end_to_end_waits),
     step("end to end: containers", Some(900), 1, end_to_end_containers),
+    step("end to end: Kubernetes", None, 2, end_to_end_kubernetes),
     step("end to end: monitoring", None, 1, end_to_end_monitoring),
     step("end to end: upgrades", Some(400), 1, end_to_end_upgrades),
     step("end to end: one node", Some(750), 3, end_to_end_scenarios),
@@ -187,6 +195,30 @@ fn fetch_ahead(workspace: &Workspace) {
 fn formatting(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
     component(context, "fmt")?;
     run(&mut context.workspace.cargo(&["fmt", "--all", "--check"]))
+}
+
+fn workflows_and_licences(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
+    need_from_conda_forge("actionlint", &["-version"], "actionlint")?;
+    need_from_conda_forge("cargo-deny", &["--version"], "cargo-deny")?;
+    run(Command::new("actionlint").current_dir(context.workspace.root()))?;
+    run(&mut context.workspace.cargo(&["deny", "--locked", "check", "licenses", "sources"]))
+}
+
+/// Type-checks the binary without linking it. Zig compiles the C code of dependencies, so that Apple's SDK is not needed.
+fn macos(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
+    need_variable("ESKER_OLDEST_RUST")?;
+    let rust = std::env::var_os("ESKER_OLDEST_RUST").unwrap_or_default();
+    let path = path_with(&[&venv::ensure_dist(context.workspace)?.join("bin"), Path::new(&rust)]);
+    let mut command = without_package_variables(Command::new("cargo-zigbuild"));
+    command.current_dir(context.workspace.root()).env("PATH", path).env_remove("CARGO");
+    run(command.args([
+        "clippy",
+        "--locked",
+        "--target=x86_64-apple-darwin",
+        "--package=esker",
+        "--",
+        "-Dwarnings",
+    ]))
 }
 
 fn unit_tests(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
@@ -292,16 +324,6 @@ fn end_to_end_monitoring(context: &Context<'_>, part: Part) -> Result<(), TaskEr
     end_to_end(context, part, "test monitoring", &[], &[])
 }
 
-/// Looks for programs, each with an argument that makes it do nothing and with Debian's package.
-fn need(tools: &[(&str, &str, &str)]) -> Result<(), TaskError> {
-    match tools.iter().find(|(tool, asked, _)| !works(tool, &[asked])) {
-        None => Ok(()),
-        Some((tool, _, package)) => {
-            Err(TaskError::Missing(format!("{tool} is not installed (Debian's package {package})")))
-        }
-    }
-}
-
 fn end_to_end_clients(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     need(&[("chromium", "--version", "chromium"), ("chromedriver", "--version", "chromium-driver")])?;
     if context.length == Length::Long {
@@ -372,6 +394,19 @@ fn end_to_end_applications(context: &Context<'_>, part: Part) -> Result<(), Task
 
 /// The image, the Compose files and the Helm chart. They wait for health checks most of the time, so two run at once.
 fn end_to_end_containers(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    let args = [context.sample(&CONTAINERS_SAMPLE), vec!["--test-threads=2", "--skip", KUBERNETES]].concat();
+    end_to_end_with_images(context, part, &args)
+}
+
+/// The chart under a real API server, controllers and kubelet.
+fn end_to_end_kubernetes(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
+    cluster::namespaces()?;
+    need_variable("ESKER_KUBERNETES")?;
+    need(&["containerd", "runc", "catatonit"].map(|tool| (tool, "--version", tool)))?;
+    end_to_end_with_images(context, part, &[KUBERNETES, "--test-threads=1"])
+}
+
+fn end_to_end_with_images(context: &Context<'_>, part: Part, args: &[&str]) -> Result<(), TaskError> {
     let helm = helm::ensure(context.workspace, &venv::ensure(context.workspace)?)?;
     let images = containers::images(context.workspace, context.build()?.program("esker")?)?;
     let variables = [
@@ -379,8 +414,7 @@ fn end_to_end_containers(context: &Context<'_>, part: Part) -> Result<(), TaskEr
         ("ESKER_IMAGE", Path::new(&images.esker)),
         ("HAPROXY_IMAGE", Path::new(&images.debian)),
     ];
-    let args = [context.sample(&CONTAINERS_SAMPLE), vec!["--test-threads=2"]].concat();
-    end_to_end(context, part, "test containers", &args, &variables)
+    end_to_end(context, part, "test containers", args, &variables)
 }
 
 /// Runs one program of the end-to-end tests against the binary that was built.

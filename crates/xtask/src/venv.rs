@@ -23,6 +23,11 @@ pub(crate) fn ensure_applications(workspace: &Workspace) -> Result<PathBuf, Task
     ensure_named(workspace, "applications-venv", &[("tests/requirements-applications.txt", None)])
 }
 
+/// The same for the tools that compile for other machines.
+pub(crate) fn ensure_dist(workspace: &Workspace) -> Result<PathBuf, TaskError> {
+    ensure_named(workspace, "dist-venv", &[("deploy/python/requirements.txt", None)])
+}
+
 fn ensure_named(workspace: &Workspace, name: &str, pins: &[Pins]) -> Result<PathBuf, TaskError> {
     // Two test programs may start together.
     static MAKING: Mutex<()> = Mutex::new(());

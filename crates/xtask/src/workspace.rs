@@ -81,7 +81,11 @@ impl Workspace {
 
 /// The cargo that runs this program, so that the toolchain stays the same.
 fn cargo() -> Command {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    without_package_variables(Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into())))
+}
+
+/// Prepares a command that runs cargo.
+pub(crate) fn without_package_variables(mut command: Command) -> Command {
     // `cargo run` describes this package in variables that ring's build script watches. If they were passed on, ring and
     // all above it would be compiled again after each plain `cargo build`.
     for (name, _) in std::env::vars_os() {
