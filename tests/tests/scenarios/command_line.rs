@@ -115,6 +115,7 @@ fn every_command_prints_one_json_document() {
         batch,
         jobs,
         super::bucket_settings::commands,
+        super::apply::commands,
         buckets,
         backups,
         imports,
