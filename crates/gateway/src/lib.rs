@@ -43,7 +43,7 @@ pub use esker_objects::authorize::{Actor, BucketRights, Identity, Rights, Scheme
 pub use esker_objects::bucket_settings::{
     BUCKET_SETTINGS, POLICY_SETTING, SettingFacts, closed_policy, policy_text,
 };
-pub use esker_objects::identities::{IdentityKeys, NoIdentityKey};
+pub use esker_objects::identities::{Identities, IdentityKeys, NoIdentityKey};
 pub use gateway::{Components, Gateway, Listeners};
 pub use health::{
     Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,

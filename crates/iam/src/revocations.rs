@@ -5,12 +5,15 @@
 
 use crate::directory::Directory;
 use crate::rows::{Entity, Format, Row, RowName};
+use bytes::Bytes;
 use esker_access::EntityKind;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 const ROWS: u64 = 1024;
+/// One more row, for what may have been removed without a record. Once it has overflowed, that is everything.
+const DOUBTS: u64 = ROWS;
 /// About 20 KiB.
 pub(crate) const DIGESTS_MAX: usize = 1000;
 
@@ -28,6 +31,15 @@ pub(crate) struct Revocations {
 }
 
 impl Revocations {
+    /// A row that has dropped anything stays full.
+    fn is_full(&self) -> bool {
+        self.named.len() + self.generated.len() >= DIGESTS_MAX
+    }
+
+    fn into_doubts_row(self) -> (String, Option<Bytes>) {
+        (RowName::Revocations(DOUBTS).to_string(), Some(Row::Revocations(self).encode()))
+    }
+
     fn trim(&mut self) {
         let excess = (self.named.len() + self.generated.len()).saturating_sub(DIGESTS_MAX);
         let dropped = self.generated.drain(..excess.min(self.generated.len())).count();
@@ -79,9 +91,25 @@ impl Directory {
         rows
     }
 
-    /// Those of a file's `user/NAME` (in lower case) and `key/ID` that exist, or may once have. If the record of one of its users
-    /// has overflowed, that user and every key may have.
+    /// The change after which any user or key may once have existed: for a store that has lost changes. Needs format level 6.
+    pub fn doubt_all_names() -> (String, Option<Bytes>) {
+        Revocations { has_overflowed: true, ..Revocations::default() }.into_doubts_row()
+    }
+
+    /// The same for these names only. None if they all [count as such](Self::ever_existing) already.
+    pub fn doubt_names(&self, names: &BTreeSet<String>) -> Option<(String, Option<Bytes>)> {
+        let known = self.ever_existing(names.clone());
+        let mut row = self.revocations_in(DOUBTS).cloned().unwrap_or_default();
+        row.named.extend(names.difference(&known).map(|name| digest_of(name)));
+        row.trim();
+        (known != *names).then(|| row.into_doubts_row())
+    }
+
+    /// Those of a file's `user/NAME` (in lower case) and `key/ID` that exist, or may once have.
     pub fn ever_existing(&self, mut names: BTreeSet<String>) -> BTreeSet<String> {
+        if self.revocations_in(DOUBTS).is_some_and(|row| row.has_overflowed) {
+            return names;
+        }
         // A file may have moved a key to another user, so all rows count.
         let removed: HashSet<&u64> =
             self.revocations().flat_map(|(_, row)| row.named.iter().chain(&row.generated)).collect();
@@ -89,10 +117,12 @@ impl Directory {
             name.starts_with("user/")
                 && self.revocations_in(digest_of(name) % ROWS).is_some_and(|row| row.has_overflowed)
         };
-        let are_keys_in_doubt = names.iter().any(is_in_doubt);
+        let are_keys_in_doubt = self.revocations().any(|(_, row)| row.has_overflowed);
+        let are_generated_in_doubt = self.revocations().any(|(_, row)| row.is_full());
         names.retain(|name| {
             let may_exist = match name.split_once('/') {
                 Some(("user", user)) => self.named(self.first_account().id, EntityKind::User, user).is_some(),
+                Some(("key", id)) if are_generated_in_doubt && id.starts_with("AKIA") => true,
                 Some(("key", id)) => are_keys_in_doubt || self.access_key(id).is_some(),
                 _ => false,
             };

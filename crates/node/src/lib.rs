@@ -44,6 +44,7 @@ pub mod root;
 pub mod settings;
 pub mod stand_in;
 pub mod start_error;
+pub mod start_file;
 pub mod started_node;
 pub mod stop;
 pub mod store_record;

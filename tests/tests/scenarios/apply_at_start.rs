@@ -75,7 +75,21 @@ fn revoked_users_and_keys_stay_revoked_when_the_file_changes_and_after_a_restore
     let restore = ["restore", &path("saved"), "--data-dir", &path("new"), "--identity-key"];
     run(esker().args(restore).arg(server.data_dir().join("identity.key"))).success();
     let restored = Server::start_in(&home.path().join("new"), declare(home.path(), &users)).unwrap();
-    assert_eq!(with_access(&restored, &users), ["fred", "gina"]);
+    assert_eq!(with_access(&restored, &users), ["fred"], "gina may have been revoked after the backup");
+    assert!(restored.logs().lines().any(|line| line.contains("gina") && line.contains("esker apply")));
+    esker_aws(&restored, &["apply", &path("store.toml"), "--yes"]).success();
+    assert_eq!(with_access(&restored, &["gina"]), ["gina"]);
+}
+
+#[test]
+fn a_start_creates_no_user_once_a_recovery_may_have_lost_changes() {
+    let (home, users) = (scratch_dir(), ["anna", "bert"]);
+    let data = home.path().join("data");
+    Server::start_in(&data, declare(home.path(), &users[..1])).unwrap().sigterm_and_wait();
+    std::fs::remove_dir_all(data.join("wal")).unwrap();
+    run(esker().args(["recover", "--accept-data-loss", "--data-dir"]).arg(&data)).success();
+    let server = Server::start_in(&data, declare(home.path(), &users)).unwrap();
+    assert_eq!(with_access(&server, &users), ["anna"]);
 }
 
 #[test]
@@ -105,7 +119,7 @@ fn a_bad_file_stops_the_start_with_its_line_before_there_is_a_store() {
 fn an_unfinished_upgrade_postpones_the_file() {
     let home = scratch_dir();
     let options = declare(home.path(), &["anna"]);
-    let held = Server::start_with(options.args(&["--hold-upgrade"]));
+    let mut held = Server::start_with(options.args(&["--hold-upgrade"]));
     send(&held, Request::new("HEAD", "/photos")).expect_status(404);
     let health = || run(esker().args(["health", "--address", &held.console().to_string()])).stdout;
     assert!(health().contains("NOT applied: it needs format level 6"));
@@ -114,5 +128,10 @@ fn an_unfinished_upgrade_postpones_the_file() {
         told if told.ends_with("is healthy\n") => Ok(()),
         told => Err(told),
     });
-    assert_eq!((applied, with_access(&held, &["anna"])), (Ok(()), vec!["anna"]));
+    // Nothing tells whether anna was removed below level 6.
+    assert_eq!((applied, with_access(&held, &["anna"])), (Ok(()), vec![]));
+    send(&held, Request::new("HEAD", "/photos")).expect_status(200);
+    declare(home.path(), &["anna", "bert"]);
+    held.restart();
+    assert_eq!(with_access(&held, &["anna", "bert"]), ["bert"]);
 }

@@ -2,7 +2,7 @@
 
 use super::world::{World, element};
 use crate::revocations::DIGESTS_MAX;
-use crate::{AppliedFiles, FileStart, FileStep, StartId};
+use crate::{AppliedFiles, Directory, FileStart, FileStep, StartId};
 use esker_types::FormatLevel;
 use proptest::prelude::*;
 
@@ -35,15 +35,32 @@ fn no_number_of_removals_makes_an_imported_key_new_again() {
     let mut world = World::new();
     world.by_root("CreateUser UserName=anna");
     import_and_remove(&mut world, "leaked");
+    assert_eq!(known(&world, "key/AKIANEW"), "");
+    let mut first = None;
     for _ in 0..DIGESTS_MAX {
         let id = element(&world.by_root("CreateAccessKey UserName=anna"), "AccessKeyId");
         world.by_root(&format!("DeleteAccessKey UserName=anna AccessKeyId={id}"));
+        first.get_or_insert(format!("key/{id}"));
     }
+    let forgotten = first.unwrap();
+    assert_eq!(known(&world, &forgotten), forgotten);
     let names = "key/leaked key/new user/anna user/berta";
     assert_eq!(known(&world, names), "key/leaked user/anna");
     (0..DIGESTS_MAX).for_each(|number| import_and_remove(&mut world, &format!("key-{number}")));
     assert_eq!(known(&world, names), "key/leaked key/new user/anna");
+    assert_eq!(known(&world, "key/leaked user/berta"), "key/leaked", "also under another user");
     assert!(world.rows.values().map(bytes::Bytes::len).sum::<usize>() < 24 << 10);
+}
+
+#[test]
+fn names_in_doubt_count_as_removed() {
+    let (mut world, all) = (World::new(), "key/one key/two user/anna user/berta");
+    let names = ["key/one", "user/anna"].map(str::to_owned).into();
+    world.directory.apply(1, world.directory.doubt_names(&names)).unwrap();
+    assert_eq!(known(&world, all), "key/one user/anna");
+    assert_eq!(world.directory.doubt_names(&names), None);
+    world.directory.apply(2, [Directory::doubt_all_names()]).unwrap();
+    assert_eq!(known(&world, all), all);
 }
 
 #[test]

@@ -204,7 +204,7 @@ impl<'a> NewCluster<'a> {
         }
         let sets = (0..self.groups.get()).map(|group| self.replicas(PlacementGroup(group))).collect();
         bodies.push(CreatePlacement { sets }.into());
-        bodies.extend(self.identities(rows)?.map(CommandBody::from));
+        bodies.push(self.identities(rows)?.into());
         Ok(bodies)
     }
 
@@ -214,8 +214,9 @@ impl<'a> NewCluster<'a> {
         Command { request, deadline: time, proposed_at: time, body }
     }
 
-    fn identities(&self, rows: &dyn ReadRows) -> Result<Option<ChangeIdentities>, RowsError> {
-        let mut changes = Vec::new();
+    fn identities(&self, rows: &dyn ReadRows) -> Result<ChangeIdentities, RowsError> {
+        // The backup does not know which users and keys were revoked after it.
+        let mut changes = vec![Directory::doubt_all_names()];
         // Policies, users and ACLs name the first account by an id that followed from the old cluster's.
         let account = Directory::new(Account::first_of(self.catalog.cluster)).first_account_row();
         if rows.get(&keys::identity(&account.0))?.is_none() {
@@ -228,7 +229,7 @@ impl<'a> NewCluster<'a> {
         let record = rows.get(&key)?.map(IdentitiesRecord::decode).transpose();
         let known =
             record.map_err(|error| RowsError::corrupt(&key, error.to_string()))?.unwrap_or_default().version;
-        Ok((!changes.is_empty()).then_some(ChangeIdentities { known, changes }))
+        Ok(ChangeIdentities { known, changes })
     }
 }
 

@@ -6,11 +6,12 @@ use crate::BackupError;
 use crate::stopped::StoppedNode;
 use esker_erasure::Trailer;
 use esker_gateway::{BUCKET_SETTINGS, POLICY_SETTING, closed_policy};
-use esker_index::command::{CommandBody, RaiseLevel, SetClusterSettings};
+use esker_iam::Directory;
+use esker_index::command::{ChangeIdentities, Command, CommandBody, RaiseLevel, SetClusterSettings};
 use esker_index::keys::{self, RowKind};
 use esker_index::query::{ListDirectory, QuerySpec as _};
 use esker_index::records::DirectoryEntry;
-use esker_index::records::{ErasureRecord, Record as _};
+use esker_index::records::{ErasureRecord, IdentitiesRecord, Record as _};
 use esker_index::repair::{self, Finding, FurtherGroup, Rules};
 use esker_index::rows::{ReadRows, RowsError};
 use esker_kv::{Engine, EngineKind, KvError, Options};
@@ -20,7 +21,9 @@ use esker_node::open_stores::{self, Words, World};
 use esker_node::start_error::StartError;
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, IndexStart, NodeStore};
-use esker_types::{BlobId, BucketId, BucketName, ByteRange, FormatLevel, GroupId, NodeId, NodeRole};
+use esker_types::{
+    BlobId, BucketId, BucketName, ByteRange, FormatLevel, GroupId, NodeId, NodeRole, RequestId, Timestamp,
+};
 use esker_wal::{Wal, WalError};
 use std::collections::BTreeMap;
 use std::io;
@@ -151,6 +154,9 @@ impl Rebuilt {
                 esker_metadata::recover(remains, &rules, &seed, &mut |finding| found.push(finding))?;
             if group == GroupId::DIRECTORY {
                 rules.directory = buckets_in_directory(&seed)?;
+                if recovered.may_lack_changes() || found.iter().any(is_about_identities) {
+                    doubt_revocations(&seed, recovered.time, world)?;
+                }
             } else if recovered.last == (0, 0) && found.is_empty() {
                 // The empty keyspaces of a replica that was deleted.
                 continue;
@@ -241,6 +247,20 @@ pub(crate) fn join_groups(
         seeds.get(&group).map(|seed| seed.change(changes)).transpose()?;
     }
     Ok(findings)
+}
+
+fn is_about_identities(finding: &Finding) -> bool {
+    matches!(finding, Finding::Identities { .. } | Finding::StaleIdentity { .. })
+}
+
+/// Keeps `esker server --apply` from creating users and keys whose revocation may be lost.
+fn doubt_revocations(seed: &Seed, time: Timestamp, world: &World) -> io::Result<()> {
+    let row = seed.rows()?.get(&keys::identities_record()).map_err(io::Error::other)?;
+    let record = row.map(IdentitiesRecord::decode).transpose().map_err(io::Error::other)?;
+    let known = record.map_or(0, |record| record.version);
+    let body = ChangeIdentities { known, changes: vec![Directory::doubt_all_names()] }.into();
+    let request = RequestId::from_bytes(u128::from(world.random.u64()).to_be_bytes());
+    seed.apply(&Command { request, deadline: time, proposed_at: time, body })
 }
 
 /// The names of the buckets in further groups, for those that have lost their own row.

@@ -1,11 +1,11 @@
-//! Applies a file at a start, on one node at a time. [`AppliedFiles`] decides whether and when.
+//! The file of `--apply`, as [`start_file`] applies it.
 
 use super::{RETRY_PAUSE, RootAccess};
 use esker_cli::declaration::{ApplyError, Declaration};
 use esker_env::{OsRandom, Random as _};
-use esker_iam::{AppliedFiles, FileClaim, FileStart, FileStep, StartId};
+use esker_iam::{FileStart, StartId};
 use esker_node::settings::Settings;
-use esker_objects::identities::Identities;
+use esker_node::start_file::{self, Declared, Outcome};
 use esker_storage::Origin;
 use esker_types::FormatLevel;
 use std::collections::BTreeSet;
@@ -13,9 +13,6 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
-/// A claim that is not renewed for this long is taken over. Longer than an election.
-const STALL_MAX: Duration = Duration::from_secs(10);
 /// How long a new node leaves to the founder of its cluster to raise the format level.
 const FORMING_TIME: Duration = Duration::from_secs(30);
 
@@ -70,89 +67,43 @@ impl StartFile {
 
     /// Applies the file if that is due. Returns why it stays unapplied, if it does.
     pub(super) async fn apply(&self) -> Result<Option<String>, ApplyError> {
-        let (identities, id) = (&*self.root.identities, self.start.id);
-        let mut seen: Option<(FileClaim, Instant)> = None;
-        loop {
-            let stalled = seen.as_ref().filter(|(_, since)| since.elapsed() >= STALL_MAX).map(|it| &it.0);
-            match self.next_step(stalled).await? {
-                FileStep::Unchanged => {
-                    tracing::info!("the file of --apply is applied");
-                    return Ok(None);
-                }
-                FileStep::Outdated => return Ok(Some(OUTDATED.to_owned())),
-                FileStep::Wait(claim) => {
-                    if seen.is_none() {
-                        tracing::info!(node = claim.node, "waiting for another node to apply its file");
-                    }
-                    seen =
-                        seen.filter(|(known, _)| *known == claim).or_else(|| Some((claim, Instant::now())));
-                    sleep(POLL_INTERVAL).await;
-                }
-                FileStep::Apply => {
-                    let outcome = tokio::select! {
-                        outcome = self.establish() => outcome,
-                        () = keep_claim(identities, id) => continue,
-                    };
-                    let end = if outcome.is_ok() { AppliedFiles::finish } else { AppliedFiles::release };
-                    // Without the claim, an error may only mean that it was lost. The row tells what is left to do.
-                    if update(identities, |files| end(files, id)).await {
-                        outcome?;
-                    }
-                }
-            }
+        let outcome = start_file::apply(&self.root.identities, &self.start, self).await?;
+        Ok((outcome == Outcome::Outdated).then(|| OUTDATED.to_owned()))
+    }
+
+    /// A store that serves below level 6 records no removals, so the users and keys that it lacks then may have been revoked.
+    pub(super) async fn await_record_of_removals(&self) {
+        let (identities, names) = (&self.root.identities, self.names());
+        if identities.level() >= FormatLevel::Six {
+            return;
+        }
+        while identities.level() < FormatLevel::Six {
+            sleep(POLL_INTERVAL).await;
+        }
+        while let Err(error) = identities.update(|it| ((), Vec::from_iter(it.doubt_names(&names)))).await {
+            tracing::info!(%error, "waiting for the record of removals");
+            sleep(RETRY_PAUSE).await;
         }
     }
+}
 
-    /// A file that has no plan is not recorded. Otherwise undoing a typo would count as a change, and revert all drift.
-    async fn next_step(&self, stalled: Option<&FileClaim>) -> Result<FileStep, ApplyError> {
-        let identities = &*self.root.identities;
-        match update(identities, |files| files.clone().begin(&self.start, stalled)).await {
-            step @ FileStep::Wait(_) => return Ok(step),
-            FileStep::Apply => {
-                self.declaration.check_at_start(&self.root.client(None), &self.not_to_create()).await?;
-            }
-            FileStep::Unchanged | FileStep::Outdated => {}
-        }
-        Ok(update(identities, |files| files.begin(&self.start, stalled)).await)
+#[async_trait::async_trait]
+impl Declared for StartFile {
+    type Error = ApplyError;
+
+    fn names(&self) -> BTreeSet<String> {
+        self.declaration.names()
     }
 
-    /// Those that exist count too: somebody may remove one before the plan is made.
-    fn not_to_create(&self) -> BTreeSet<String> {
-        self.root.identities.latest().ever_existing(self.declaration.names())
+    async fn check(&self, not_to_create: BTreeSet<String>) -> Result<(), ApplyError> {
+        self.declaration.check_at_start(&self.root.client(None), &not_to_create).await
     }
 
-    async fn establish(&self) -> Result<(), ApplyError> {
+    async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<(), ApplyError> {
         tracing::info!("applying the file of --apply");
-        let client = self.root.client(Some(self.start.id));
-        let applied = self.declaration.apply_at_start(&client, &self.not_to_create()).await?;
+        let applied = self.declaration.apply_at_start(&self.root.client(Some(claim)), &not_to_create).await?;
         applied.changes.iter().for_each(|change| tracing::info!("{change}"));
         applied.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
         Ok(())
-    }
-}
-
-/// Ends when the claim is lost.
-async fn keep_claim(identities: &Identities, start: StartId) {
-    loop {
-        sleep(RENEWAL_INTERVAL).await;
-        if !update(identities, |files| files.renew(start)).await {
-            return;
-        }
-    }
-}
-
-/// Commits what `change` does to the row, if anything, as soon as the cluster answers.
-async fn update<T>(identities: &Identities, change: impl Fn(&mut AppliedFiles) -> T) -> T {
-    loop {
-        let updated = identities.update(|directory| {
-            let mut files = directory.applied_files().clone();
-            let result = change(&mut files);
-            (result, Vec::from_iter((files != *directory.applied_files()).then(|| files.row())))
-        });
-        match updated.await {
-            Ok(result) => return result,
-            Err(error) => tracing::info!(%error, "waiting for the record of applied files"),
-        }
-        sleep(RETRY_PAUSE).await;
     }
 }

@@ -112,6 +112,7 @@ async fn pause_after(error: ApplyError, status: &Status) {
 }
 
 async fn apply_later(file: StartFile, status: Status) {
+    file.await_record_of_removals().await;
     while file.obstacle().await.is_some() {
         sleep(RETRY_PAUSE).await;
     }

@@ -16,6 +16,7 @@ pub(crate) mod job_client;
 pub mod limited_jobs;
 pub mod mirror;
 pub mod snapshots;
+pub mod starts;
 pub mod undo;
 
 use crate::rescue::{Rescue, backup};
@@ -50,6 +51,7 @@ pub async fn run(host: &Gateway, Reach { session, s3, .. }: &Reach) {
         (features.namesakes || features.revocations).then(|| named(host, "admin", admin::run(s3, session))),
         (features.rescue == Some(Rescue::Backup)).then(|| named(host, "backup", backup::run(s3, session))),
         features.limited_jobs.then(|| named(host, "limited_jobs", limited_jobs::run(s3, session))),
+        features.starts.then(|| named(host, "starts", starts::revoke(s3, session))),
     ];
     join_all(scenarios.into_iter().flatten()).await;
     host.enter(Phase::Done);

@@ -11,7 +11,7 @@ use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
 use crate::rescue::backup::AnyNode;
 use crate::scenarios::delivery::Webhook;
-use crate::scenarios::{encryption, feed, groups};
+use crate::scenarios::{encryption, feed, groups, starts};
 use crate::tenants::visitor;
 use crate::trace::Trace;
 use crate::watch::Witness;
@@ -144,6 +144,7 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     let working = async {
         tokio::join!(join_all(clients), visitor::run(&s3, &session), encryption::register(&gateway, &session))
     };
+    let working = futures::future::join(working, Box::pin(starts::run(&s3, &session)));
     if gateway.plan.scale.features.feed && gateway.number == 0 {
         tokio::select! {
             biased;

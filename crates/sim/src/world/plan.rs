@@ -80,6 +80,8 @@ pub struct Features {
     pub namesakes: bool,
     /// Whether their users, grants and Denies come and go.
     pub revocations: bool,
+    /// Whether nodes start with files, whose users and keys are revoked meanwhile.
+    pub starts: bool,
     /// Whether jumps of all clocks are among the faults.
     pub clock_jumps: bool,
     /// Whether the run ends with a jump past the end of a lock.
@@ -129,6 +131,7 @@ impl Features {
             splits: is_sound && card("splits") < 4,
             namesakes: has_tenants && card("namesakes") < 7,
             revocations: has_tenants && card("revocations") < 8,
+            starts: is_sound && seed >= crate::scenarios::starts::FIRST_SEED && card("starts") < 3,
             clock_jumps: mutant.is_none_or(|mutant| mutant == Mutant::TrustClocks) && card("clocks") < 4,
             last_jump: is_sound && card("clocks") < 4,
             small_disks: is_sound && card("capacity") < 2,
