@@ -128,7 +128,9 @@ pub(crate) async fn run_apply(cx: &Context, given: Apply) -> Result<Report, Erro
     let Err(error) = executor.run(&plan.steps).await else {
         return Ok(report(&format!("applied {changes}\n"), &plan, total));
     };
-    let mut hint = format!("applied {} of {changes}; run the command again to continue", bar.position());
+    let remedy = if error.is_transient() { "" } else { "correct that, and " };
+    let mut hint =
+        format!("applied {} of {changes}; {remedy}run the command again to continue", bar.position());
     if plan.steps.iter().any(|step| step.path[2..] == ["held"]) {
         hint += "\nusers that the plan shows as held may have no access until then";
     }

@@ -46,6 +46,10 @@ const INCLUDED_BYTES_MAX: u64 = 128 << 10;
 pub struct Applied {
     /// The changes, without their values.
     pub changes: Vec<String>,
+    /// Further changes, which a plan would mark.
+    pub marked: Vec<String>,
+    /// Whether something that the file declares was left out.
+    pub is_partial: bool,
     /// What was left as it is, and why.
     pub warnings: Vec<String>,
 }
@@ -107,9 +111,11 @@ impl Declaration {
         declared_before: &BTreeSet<String>,
     ) -> Result<Applied, ApplyError> {
         let mode = Mode::Start(declared_before);
-        let (store, Plan { steps, warnings, .. }) = self.plan(client, mode).await?;
+        let (store, Plan { steps, warnings, falls_short }) = self.plan(client, mode).await?;
         Executor { client, file: self, store: &store, mode, progress: &|| () }.run(&steps).await?;
-        Ok(Applied { changes: steps.iter().map(Step::summary).collect(), warnings })
+        let lines =
+            |is_marked| steps.iter().filter(|it| it.is_marked() == is_marked).map(Step::summary).collect();
+        Ok(Applied { changes: lines(false), marked: lines(true), is_partial: falls_short, warnings })
     }
 
     async fn plan(&self, client: &Client, mode: Mode<'_>) -> Result<(Store, Plan), ApplyError> {

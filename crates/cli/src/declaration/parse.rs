@@ -47,6 +47,7 @@ impl Declaration {
                 text if text.contains(['\u{a0}', '“', '”']) => {
                     "; replace no-break spaces and curly quotes with plain ones"
                 }
+                text if text.contains('\\') => "; write a path with / or in single quotes",
                 _ => "",
             };
             format!("{name}:{line}: invalid TOML: {}{cause}", error.message())

@@ -117,9 +117,7 @@ fn with_shorthands(stored: &Value) -> Value {
         }
     };
     for (name, target) in entries_mut(tree.get_mut("targets")) {
-        // Many webhooks have a token in their path.
-        let url = text(&target["url"]);
-        if url.starts_with("http") && url.split('/').skip(3).any(|segment| !segment.is_empty()) {
+        if may_hold_token(text(&target["url"])) {
             target["url"] = true.into();
         }
         refer("target", name, target);
@@ -186,4 +184,9 @@ impl Writer<'_> {
         };
         self.text += &format!("{name} = {written}\n");
     }
+}
+
+/// Many webhooks have a token in their path.
+pub(super) fn may_hold_token(url: &str) -> bool {
+    url.starts_with("http") && url.split('/').skip(3).any(|segment| !segment.is_empty())
 }

@@ -23,8 +23,8 @@ pub(super) struct Store {
     pub(super) other_secrets: BTreeSet<Path>,
     /// The snapshot schedules that are paused.
     pub(super) paused: BTreeSet<Path>,
-    /// The ARN of whoever set each schedule; `None` if that user was removed, which stops it.
-    pub(super) authors: BTreeMap<Path, Option<String>>,
+    /// Who set each schedule.
+    pub(super) authors: BTreeMap<Path, String>,
     /// How many secrets were unavailable for a comparison.
     pub(super) uncompared: u64,
     /// The schedules of existing snapshots, even if they were removed since.

@@ -170,6 +170,30 @@ fn a_start_keeps_a_rotated_secret_and_the_deny_of_a_renamed_user() {
     store.other_secrets.insert(path(&["targets", "t"]));
     assert_eq!(steps(&old, &store, Mode::Start(&file(&old).names())), []);
     assert_eq!(steps(&old, &store, Mode::Keep).len(), 3);
+
+    // The rest of the policy still follows the file.
+    let denial = store.tree["buckets"]["data"]["policy"].clone();
+    let public =
+        store_of("buckets.data.public = true").tree["buckets"]["data"]["policy"]["Statement"][0].clone();
+    store.tree["buckets"]["data"]["policy"]["Statement"].as_array_mut().unwrap().push(public);
+    assert_eq!(steps(&old, &store, Mode::Start(&file(&old).names()))[0].after, denial);
+}
+
+#[test]
+fn a_plan_shows_no_stored_token() {
+    let store = store_of("targets.t.url = 'https://h/hook/TOKEN'");
+    let shown = steps("targets.t.url = 'https://other'", &store, Mode::Keep)[0].json().to_string();
+    assert!(shown.contains("other") && !shown.contains("TOKEN"), "{shown}");
+}
+
+#[test]
+fn pruning_its_author_leaves_a_schedule_paused() {
+    let toml = "buckets.data.snapshots.s = { every = '1h', count = 2 }";
+    let (mut store, at) = (store_of(toml), path(&["buckets", "data", "snapshots", "s"]));
+    store.authors.insert(at.clone(), format!("arn:aws:iam::{}:user/gone", store.account.id));
+    assert_eq!(steps(toml, &store, Mode::Prune).len(), 1);
+    store.paused.insert(at);
+    assert_eq!(steps(toml, &store, Mode::Prune), []);
 }
 
 #[test]

@@ -66,6 +66,9 @@ impl Planner<'_> {
             let phase = if *new == true { Phase::Configure } else { Phase::Replicate };
             self.push(phase, &versioning, old, new).mark_if(*old == true, "stops keeping versions");
         }
+        if old != new && *old == true && !self.store.at(&lock).is_null() {
+            self.refuse(&versioning, "a bucket with Object Lock must keep versions; write true");
+        }
         if !self.store.at(&lock).is_null() && self.kept(&lock).is_null() {
             self.refuse(
                 &lock,
@@ -114,12 +117,8 @@ impl Planner<'_> {
                         && self.goal(&path(&["users", &it.name])).is_null()
                 })
             };
-            let needs_author = self
-                .store
-                .authors
-                .get(&at)
-                .is_some_and(|it| it.as_deref().is_none_or(|arn| !is_paused && is_pruned(arn)));
-            if is_paused && (*old == new && !needs_author || self.is_start()) {
+            let needs_author = !is_paused && self.store.authors.get(&at).is_some_and(|arn| is_pruned(arn));
+            if is_paused && (*old == new || self.is_start()) {
                 self.plan.falls_short = true;
                 self.warn(&at, "is paused and stays as it is; esker snapshot schedule resumes it");
                 continue;

@@ -199,6 +199,7 @@ impl Planner<'_> {
         if !old.is_null() && (!is_changed || self.is_start()) {
             // The file's secret may be one that was replaced because it had leaked.
             if is_changed {
+                self.plan.falls_short = true;
                 self.warn(at, "differs from the file, but a start replaces no key; run esker apply");
             }
             self.status(&child(at, &["disabled"]));

@@ -89,6 +89,10 @@ impl Step {
         format!("{} {}{}", self.action().1, render::path(&self.path), self.marks_text())
     }
 
+    pub(super) fn is_marked(&self) -> bool {
+        !self.marks.is_empty()
+    }
+
     fn marks_text(&self) -> String {
         self.marks.iter().map(|mark| format!("  ! {mark}")).collect()
     }
@@ -139,7 +143,9 @@ pub(super) fn plan(file: &Declaration, store: &Store, mode: Mode<'_>) -> Result<
     let (mut wanted, mut plan) = (file.bound(&store.account), Plan::default());
     plan.warnings.extend(file.warnings.iter().chain(&store.notes).cloned());
     if let Mode::Start(removed) = mode {
-        plan.warnings.extend(references::drop_removed(&mut wanted, store, removed));
+        let left_out = references::drop_removed(&mut wanted, store, removed);
+        plan.falls_short = !left_out.is_empty();
+        plan.warnings.extend(left_out);
     }
     let (protected, mistakes) = (identities::protected(store), store.refusals.clone());
     let mut planner = Planner { file, wanted: &wanted, store, mode, protected, plan, mistakes };
@@ -153,6 +159,14 @@ pub(super) fn plan(file: &Declaration, store: &Store, mode: Mode<'_>) -> Result<
     let replicates = store.replications().next().is_some();
     for step in plan.steps.iter_mut().filter(|step| step.phase == Phase::Close) {
         step.mark_if(replicates || step.path.len() == 2, STOPS);
+    }
+    for step in plan.steps.iter_mut().filter(|step| step.path[0] == "targets") {
+        if step.before["url"]
+            .as_str()
+            .is_some_and(|url| render::may_hold_token(url) || step.after["url"].is_object())
+        {
+            step.before["url"] = "(secret)".into();
+        }
     }
     plan.steps.sort_by(|a, b| (a.phase, &a.path[..2]).cmp(&(b.phase, &b.path[..2])));
     if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }

@@ -1,7 +1,6 @@
 //! Checks that everything a file refers to will exist.
 
 use super::{Mode, Planner};
-use crate::declaration::schema::BLOCK;
 use crate::declaration::store::Store;
 use crate::declaration::tree::{
     Path, child, entries, entries_mut, is_empty, items, names, path, suggestion, text,
@@ -156,30 +155,42 @@ pub(super) fn drop_removed(wanted: &mut Value, store: &Store, known: &BTreeSet<S
             .filter(|it| it.account == store.account.id && it.kind == EntityKind::User);
         arn.is_some_and(|arn| dropped.contains(&path(&["users", &arn.name])))
     };
-    let warning = |at: &Path| format!("{} was removed; esker apply brings it back", render::path(at));
-    let mut warnings: Vec<_> = dropped.iter().map(warning).collect();
+    let warning = |at: &Path| {
+        format!(
+            "{} may have been revoked, so a start leaves it out; esker apply creates it",
+            render::path(at)
+        )
+    };
     for (name, bucket) in entries_mut(wanted.get_mut("buckets")) {
         let is_denied = policy::denials(&bucket["policy"])
             .iter()
             .any(|it| items(&it["Principal"]["AWS"]).iter().any(is_dropped));
-        // The user may only have been renamed, and then the stored Deny still binds it.
-        if is_denied
-            && !store.tree["buckets"][name]["policy"].is_null()
-            && let Some(settings) = bucket.as_object_mut()
-        {
-            settings.retain(|setting, _| !["policy", "public", BLOCK].contains(&setting.as_str()));
-            warnings.push(format!(
-                "the bucket {name} keeps its policy and block, since the file denies a user who is gone"
-            ));
-        }
         let Some(document) = bucket.get_mut("policy") else { continue };
         if let Some(Value::Array(statements)) = document.get_mut("Statement") {
             statements.retain_mut(|statement| drop_principals(statement, is_dropped));
+            // The user may only have been renamed, and then a stored Deny still binds it.
+            if is_denied {
+                keep_denials(&store.tree["buckets"][name]["policy"], statements);
+            }
             let rest = policy::normalized(&document.to_string());
             *document = rest.filter(|it| !is_empty(&it["Statement"])).unwrap_or_default();
         }
     }
-    warnings
+    dropped.iter().map(warning).collect()
+}
+
+/// Adds the stored Denies of named principals. Removed ones appear as ids, which the server would refuse.
+fn keep_denials(stored: &Value, statements: &mut Vec<Value>) {
+    for denial in policy::denials(stored).into_iter().filter(|it| !it["Principal"]["AWS"].is_null()) {
+        let mut denial = denial.clone();
+        if drop_principals(&mut denial, |name| !text(name).starts_with("arn:"))
+            && !statements.contains(&denial)
+        {
+            // The file may use it, too.
+            denial.as_object_mut().and_then(|members| members.remove("Sid"));
+            statements.push(denial);
+        }
+    }
 }
 
 /// The server refuses a policy that names a missing user. Returns whether the statement still applies to anybody.

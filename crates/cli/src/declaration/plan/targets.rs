@@ -47,6 +47,7 @@ impl Planner<'_> {
         let has_other_secret = self.store.other_secrets.contains(at);
         // As with keys, the file's secret may be one that was replaced because it had leaked.
         if self.is_start() && has_other_secret && !old.is_null() && (old["secret"] == true || is_url_hidden) {
+            self.plan.falls_short = true;
             return self.warn(at, "differs from the file, but a start replaces no secret; run esker apply");
         }
         if !differs && !has_other_secret {
@@ -59,10 +60,7 @@ impl Planner<'_> {
                 self.refuse(&child(at, &[field]), why);
             }
         }
-        let step = self.push(Phase::Create, at, old, &new);
-        if !old.is_null() && new["url"].is_object() {
-            step.before["url"] = "(secret)".into();
-        }
+        self.push(Phase::Create, at, old, &new);
     }
 
     fn prune_target(&mut self, at: &[String]) {

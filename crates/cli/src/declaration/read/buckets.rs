@@ -90,7 +90,7 @@ pub(super) async fn settings(
 struct Found {
     settings: Value,
     paused: Vec<String>,
-    authors: Vec<(String, Option<String>)>,
+    authors: Vec<(String, String)>,
     with_snapshots: BTreeSet<String>,
     omitted: Vec<String>,
 }
@@ -157,7 +157,7 @@ impl Found {
         for it in listed.schedules {
             let values = json!({ "every": it.every_seconds, "count": it.count, "lock": it.lock_seconds });
             schedules[&it.name] = wire::table(SCHEDULE, |field| values[field.name].clone());
-            self.authors.push((it.name.clone(), (!it.author_removed).then(|| it.author.unwrap_or_default())));
+            self.authors.extend(it.author.map(|author| (it.name.clone(), author)));
             if it.next.is_none() || it.author_removed {
                 self.omitted.push(format!("that the schedule {} is paused", it.name));
                 self.paused.push(it.name);
