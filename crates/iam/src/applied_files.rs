@@ -26,6 +26,8 @@ pub struct FileStart {
     pub is_first: bool,
     /// The file's fingerprint.
     pub file: String,
+    /// If the start had to postpone its file: the [newest](AppliedFiles::newest) then. It can't tell whether a later one is older.
+    pub postponed_at: Option<String>,
 }
 
 /// The right to apply a file. It has no expiry, since clocks differ: whoever sees it unchanged for long enough takes over.
@@ -63,12 +65,29 @@ pub struct AppliedFiles {
     /// The nodes that have started with the newest of all these.
     nodes: BTreeSet<String>,
     claim: Option<FileClaim>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_partial: bool,
 }
 
 impl AppliedFiles {
+    /// The file that was begun last; empty if there is none.
+    pub fn newest(&self) -> &str {
+        self.unfinished.last().or(self.settled.last()).map_or("", String::as_str)
+    }
+
+    /// Whether any file was ever finished.
+    pub fn has_finished_any(&self) -> bool {
+        !self.settled.is_empty()
+    }
+
+    /// Whether something of the last finished file was left out, or may have been changed by an abandoned one.
+    pub fn is_partial(&self) -> bool {
+        self.is_partial
+    }
+
     /// Decides a start's next step, which counts once the row is committed. `stalled` is a claim that it has waited out.
     pub fn begin(&mut self, start: &FileStart, stalled: Option<&FileClaim>) -> FileStep {
-        let is_newest = self.unfinished.last().or(self.settled.last()) == Some(&start.file);
+        let is_newest = self.newest() == start.file;
         if is_newest && self.unfinished.is_empty() {
             if self.nodes.len() < NODES_MAX {
                 self.nodes.insert(start.node.clone());
@@ -77,7 +96,8 @@ impl AppliedFiles {
         }
         // Only a node that has had the newest file can show that somebody went back on purpose.
         let goes_back = self.nodes.contains(&start.node) && !start.is_first;
-        if !is_newest && !goes_back && self.settled.contains(&start.file) {
+        let is_overtaken = start.postponed_at.as_ref().is_some_and(|then| then != self.newest());
+        if !is_newest && (is_overtaken || (!goes_back && self.settled.contains(&start.file))) {
             self.nodes.remove(&start.node);
             return FileStep::Outdated;
         }
@@ -90,6 +110,11 @@ impl AppliedFiles {
         }
         if self.nodes.len() < NODES_MAX {
             self.nodes.insert(start.node.clone());
+        }
+        // Applying it again would revert all that was changed by hand, only because another file has failed.
+        if self.settled.last() == Some(&start.file) {
+            self.settle(true);
+            return FileStep::Unchanged;
         }
         let renewals = self.claim.as_ref().map_or(0, |claim| claim.renewals.wrapping_add(1));
         self.claim = Some(FileClaim { start: start.id, node: start.node.clone(), renewals });
@@ -113,12 +138,13 @@ impl AppliedFiles {
     }
 
     /// Records that the file is applied. False if the start has lost the claim.
-    pub fn finish(&mut self, start: StartId) -> bool {
-        let had_claim = self.release(start);
-        if had_claim {
-            self.unfinished.drain(..).for_each(|file| append(&mut self.settled, file));
-        }
-        had_claim
+    pub fn finish(&mut self, start: StartId, is_partial: bool) -> bool {
+        self.is_claimed_by(start).then(|| self.settle(is_partial)).is_some()
+    }
+
+    fn settle(&mut self, is_partial: bool) {
+        self.unfinished.drain(..).for_each(|file| append(&mut self.settled, file));
+        (self.claim, self.is_partial) = (None, is_partial);
     }
 
     /// The change that stores it.

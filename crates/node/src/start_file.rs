@@ -24,8 +24,8 @@ pub trait Declared {
     /// Makes a plan, and changes nothing.
     async fn check(&self, not_to_create: BTreeSet<String>) -> Result<(), Self::Error>;
 
-    /// Changes the store, by requests that depend on `claim`.
-    async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<(), Self::Error>;
+    /// Changes the store, by requests that depend on `claim`. Returns whether it left anything out.
+    async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<bool, Self::Error>;
 }
 
 /// What became of a file.
@@ -33,6 +33,8 @@ pub trait Declared {
 pub enum Outcome {
     /// This start or another has applied it.
     Applied,
+    /// The same, but the store may differ from it.
+    Partial,
     /// Another node has started with a newer one.
     Outdated,
 }
@@ -51,10 +53,10 @@ pub async fn apply<F: Declared>(
     loop {
         let stalled = seen.as_ref().filter(|(_, since)| since.elapsed() >= STALL_MAX).map(|it| &it.0);
         match next_step(identities, start, file, stalled).await? {
-            FileStep::Unchanged => {
-                tracing::info!("the file of --apply is applied");
-                return Ok(Outcome::Applied);
+            FileStep::Unchanged if identities.latest().applied_files().is_partial() => {
+                return Ok(Outcome::Partial);
             }
+            FileStep::Unchanged => return Ok(Outcome::Applied),
             FileStep::Outdated => return Ok(Outcome::Outdated),
             FileStep::Wait(claim) => {
                 if seen.is_none() {
@@ -65,13 +67,17 @@ pub async fn apply<F: Declared>(
             }
             FileStep::Apply => {
                 let outcome = tokio::select! {
-                biased;
-                outcome = file.establish(id, not_to_create(identities, file)) => outcome,
-                () = keep_claim(identities, id) => continue,
+                    biased;
+                    outcome = file.establish(id, not_to_create(identities, file)) => outcome,
+                    () = keep_claim(identities, id) => continue,
                 };
-                let end = if outcome.is_ok() { AppliedFiles::finish } else { AppliedFiles::release };
+                let finished = outcome.as_ref().ok().copied();
+                let end = |files: &mut AppliedFiles| match finished {
+                    Some(is_partial) => files.finish(id, is_partial),
+                    None => files.release(id),
+                };
                 // Without the claim, an error may only mean that it was lost. The row tells what is left to do.
-                if update(identities, |files| end(files, id)).await {
+                if update(identities, end).await {
                     outcome?;
                 }
             }

@@ -43,6 +43,8 @@ pub(crate) fn with_exclusions(server: Command) -> Command {
         true if is_temporary => arg.conflicts_with("temporary").env(None),
         // The lasting store's file may replicate to real buckets, and notify real targets.
         false if is_temporary && arg.get_id() == "apply" => arg.env(None),
+        // Its root keys would be printed, perhaps into the log of a CI job.
+        false if is_temporary && arg.get_id().as_str().starts_with("root_") => arg.env(None),
         _ => arg,
     })
 }

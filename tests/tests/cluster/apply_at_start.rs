@@ -82,6 +82,12 @@ fn three_nodes_apply_a_file_once_and_an_older_file_does_not_undo_a_newer() {
     cluster.node(1).await_line("another node has started with a newer one", PATIENCE);
     assert_eq!(buckets(cluster.node(1)), ["new", "plain"]);
     assert_eq!(users(cluster.node(1)).len(), 4);
+
+    // A new node of this store outlives a file that is refused.
+    let (refused, member) = (declare(home.path(), "refused", 6), cluster.node(0).cluster_address());
+    std::fs::remove_file(home.path().join("secret")).unwrap();
+    let added = cluster.add_with_env(&["--join", &member], &[("ESKER_APPLY", &refused)]);
+    cluster.node(added).await_line("setting up failed and is retried", PATIENCE);
 }
 
 #[test]

@@ -70,6 +70,9 @@ fn revoked_users_and_keys_stay_revoked_when_the_file_changes_and_after_a_restore
     assert!(!esker_aws(&server, &["user", "list"]).success().contains("anna"));
     assert!(server.logs().lines().any(|line| line.contains("WARN") && line.contains("anna")));
     assert!(!server.logs().contains(SECRET));
+    server.restart();
+    let health = run(esker().args(["health", "--address", &server.console().to_string()])).success();
+    assert!(health.contains("esker apply FILE --check"), "{health}");
 
     esker_aws(&server, &["backup", &path("saved")]).success();
     let restore = ["restore", &path("saved"), "--data-dir", &path("new"), "--identity-key"];
@@ -125,7 +128,7 @@ fn an_unfinished_upgrade_postpones_the_file() {
     assert!(health().contains("NOT applied: it needs format level 6"));
     esker_aws(&held, &["admin", "upgrade", "finish", "--yes"]).success();
     let applied = eventually("the file is applied", PATIENCE, || match health() {
-        told if told.ends_with("is healthy\n") => Ok(()),
+        told if told.contains("only partly applied") => Ok(()),
         told => Err(told),
     });
     // Nothing tells whether anna was removed below level 6.

@@ -16,6 +16,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
+const ROOT_FLAGS: [&str; 4] = ["--root-access-key", ACCESS_KEY, "--root-secret-key", SECRET_KEY];
 
 struct Temporary {
     child: Child,
@@ -79,8 +80,12 @@ fn two_servers_are_small_and_each_removes_only_its_own_directory() {
     let home = scratch_dir();
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "[buckets.two]").unwrap();
-    let start =
-        || Temporary::start(command(home.path()).args(["--bucket", "one", "--apply"]).arg(file.path()));
+    let inherited = [("ESKER_ROOT_ACCESS_KEY", ACCESS_KEY), ("ESKER_ROOT_SECRET_KEY", SECRET_KEY)];
+    let start = || {
+        Temporary::start(
+            command(home.path()).args(["--bucket", "one", "--apply"]).arg(file.path()).envs(inherited),
+        )
+    };
     let (first, second) = (start(), start());
     assert_ne!(first.field("secretKey"), second.field("secretKey"));
     first.stop(Signal::TERM);
@@ -114,7 +119,7 @@ fn the_variables_of_a_lasting_store_are_ignored_and_the_others_count() {
     ] {
         command.env(format!("ESKER_{name}"), home.path().join(name));
     }
-    command.envs([("ESKER_ROOT_ACCESS_KEY", ACCESS_KEY), ("ESKER_ROOT_SECRET_KEY", SECRET_KEY)]);
+    command.args(ROOT_FLAGS);
     command.envs([
         ("ESKER_REQUIRE_DATA", "true"),
         ("ESKER_NEW_BUCKETS", "versioned"),
@@ -147,8 +152,8 @@ fn a_start_that_fails_says_why_and_leaves_nothing() {
         ("--address", &taken, "in use"),
         ("--apply", "store.toml", "belongs to somebody else"),
     ] {
-        let keys = [("ESKER_ROOT_ACCESS_KEY", ACCESS_KEY), ("ESKER_ROOT_SECRET_KEY", SECRET_KEY)];
-        let finished = run(command(home.path()).args([flag, value]).envs(keys));
+        let keys = [("ESKER_ROOT_SECRET_KEY", SECRET_KEY)];
+        let finished = run(command(home.path()).args([flag, value]).args(ROOT_FLAGS).envs(keys));
         assert_eq!((finished.stdout.as_str(), entries(home.path())), ("", 1), "{flag}");
         let said = finished.failure();
         assert!(said.contains(why), "{said}");

@@ -33,7 +33,7 @@ pub(super) async fn measure(cx: &Context) -> Result<String, RunError> {
 fn temporary(cx: &Context) -> Result<Process, RunError> {
     let (address, dir, mut server) = (others::address(), cx.directory()?, program(&cx.esker));
     server.args(["server", "--temporary", "--bucket", "one,two", "--address", &address.to_string()]);
-    server.envs([("ESKER_ROOT_ACCESS_KEY", ACCESS_KEY), ("ESKER_ROOT_SECRET_KEY", SECRET_KEY)]);
+    server.args(["--root-access-key", ACCESS_KEY, "--root-secret-key", SECRET_KEY]);
     server.env("TMPDIR", &dir);
     Ok(Process::spawn(server, dir, address)?)
 }

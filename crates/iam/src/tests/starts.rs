@@ -81,7 +81,13 @@ fn the_rows_keep_their_format() {
 }
 
 fn start(node: u64, file: &str) -> FileStart {
-    FileStart { id: StartId(node), node: format!("n{node}"), is_first: false, file: file.to_owned() }
+    FileStart {
+        id: StartId(node),
+        node: format!("n{node}"),
+        is_first: false,
+        file: file.to_owned(),
+        postponed_at: None,
+    }
 }
 
 /// A start that succeeds, after waiting out any claim.
@@ -90,7 +96,7 @@ fn run(files: &mut AppliedFiles, start: &FileStart) -> FileStep {
         FileStep::Wait(claim) => files.begin(start, Some(&claim)),
         step => step,
     };
-    assert!(step != FileStep::Apply || files.finish(start.id));
+    assert!(step != FileStep::Apply || files.finish(start.id, false));
     step
 }
 
@@ -113,14 +119,34 @@ fn a_claim_is_taken_over_only_if_it_was_not_renewed() {
     assert!(files.renew(one.id));
     assert!(matches!(files.begin(&two, Some(&seen)), FileStep::Wait(_)));
     assert_eq!(run(&mut files, &two), FileStep::Apply);
-    assert!(!files.renew(one.id) && !files.finish(one.id));
+    assert!(!files.renew(one.id) && !files.finish(one.id, false));
     assert_eq!(files.begin(&one, None), FileStep::Outdated);
+}
+
+#[test]
+fn going_back_from_an_unfinished_file_applies_nothing() {
+    let files = &mut AppliedFiles::default();
+    run(files, &start(1, "a"));
+    assert_eq!(files.begin(&start(1, "b"), None), FileStep::Apply);
+    assert_eq!(run(files, &start(1, "a")), FileStep::Unchanged);
+    assert!(files.is_partial() && !files.is_claimed_by(StartId(1)));
+    assert_eq!(run(files, &start(2, "b")), FileStep::Outdated);
+    assert_eq!(run(files, &start(1, "b")), FileStep::Apply);
+    assert!(!files.is_partial());
+}
+
+#[test]
+fn a_postponed_file_yields_to_one_that_was_recorded_meanwhile() {
+    let files = &mut AppliedFiles::default();
+    let postponed = |node, file| FileStart { postponed_at: Some(String::new()), ..start(node, file) };
+    let steps = [(1, "b"), (2, "a"), (3, "b")].map(|(node, file)| run(files, &postponed(node, file)));
+    assert_eq!(steps, [FileStep::Apply, FileStep::Outdated, FileStep::Unchanged]);
 }
 
 proptest! {
     /// Whatever was begun, failed or killed before.
     #[test]
-    fn a_rolling_restart_leaves_its_file_applied(
+    fn a_rolling_restart_leaves_its_file_applied_or_marked_as_partial(
         earlier in prop::collection::vec((0..3_u64, "[abc]", 0..3), 0..20),
         wanted in "[abc]",
     ) {
@@ -128,15 +154,16 @@ proptest! {
         for (node, file, fate) in earlier {
             let start = start(node, &file);
             match files.begin(&start, None) {
-                FileStep::Unchanged => prop_assert_eq!(&in_store, &Some(file)),
+                FileStep::Unchanged => prop_assert!(files.is_partial() || in_store == Some(file)),
                 FileStep::Apply => {
-                    in_store = (fate == 0 && files.finish(start.id)).then_some(file);
+                    in_store = (fate == 0 && files.finish(start.id, false)).then_some(file);
                     prop_assert!(fate != 1 || files.release(start.id));
                 }
                 FileStep::Outdated | FileStep::Wait(_) => {}
             }
         }
         let applied = (0..3).filter(|node| run(&mut files, &start(*node, &wanted)) == FileStep::Apply).count();
-        prop_assert_eq!(applied, usize::from(in_store != Some(wanted)));
+        prop_assert_eq!(files.newest(), &wanted);
+        prop_assert_eq!(applied, usize::from(in_store != Some(wanted) && !files.is_partial()));
     }
 }

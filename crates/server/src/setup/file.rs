@@ -18,6 +18,10 @@ const FORMING_TIME: Duration = Duration::from_secs(30);
 
 const OUTDATED: &str = "the file of --apply is NOT applied: another node has started with a newer one. Give this node that \
                         file, or go back to this one with esker apply";
+const OVERTAKEN: &str = "the file of --apply is NOT applied: another node's file came first. Restart this node with the file \
+                         that you want";
+const PARTIAL: &str =
+    "the file of --apply was only partly applied: esker apply FILE --check shows what still differs";
 
 /// The file of one start.
 pub(super) struct StartFile {
@@ -40,6 +44,7 @@ impl StartFile {
             node: node.cluster.address(),
             is_first: origin == Origin::Created,
             file: declaration.fingerprint(),
+            postponed_at: None,
         };
         let may_be_forming = start.is_first && (node.cluster.endpoint.is_some() || node.disks.is_some());
         let formed_by = Instant::now() + if may_be_forming { FORMING_TIME } else { Duration::ZERO };
@@ -67,8 +72,23 @@ impl StartFile {
 
     /// Applies the file if that is due. Returns why it stays unapplied, if it does.
     pub(super) async fn apply(&self) -> Result<Option<String>, ApplyError> {
-        let outcome = start_file::apply(&self.root.identities, &self.start, self).await?;
-        Ok((outcome == Outcome::Outdated).then(|| OUTDATED.to_owned()))
+        let remark = match start_file::apply(&self.root.identities, &self.start, self).await? {
+            Outcome::Applied => {
+                tracing::info!(
+                    "the file of --apply is applied; a start never replaces secrets, so use esker apply for that"
+                );
+                return Ok(None);
+            }
+            Outcome::Partial => PARTIAL,
+            Outcome::Outdated if self.start.postponed_at.is_some() => OVERTAKEN,
+            Outcome::Outdated => OUTDATED,
+        };
+        Ok(Some(remark.to_owned()))
+    }
+
+    pub(super) fn postpone(mut self) -> StartFile {
+        self.start.postponed_at = Some(self.root.identities.latest().applied_files().newest().to_owned());
+        self
     }
 
     /// A store that serves below level 6 records no removals, so the users and keys that it lacks then may have been revoked.
@@ -99,11 +119,11 @@ impl Declared for StartFile {
         self.declaration.check_at_start(&self.root.client(None), &not_to_create).await
     }
 
-    async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<(), ApplyError> {
+    async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<bool, ApplyError> {
         tracing::info!("applying the file of --apply");
         let applied = self.declaration.apply_at_start(&self.root.client(Some(claim)), &not_to_create).await?;
         applied.changes.iter().for_each(|change| tracing::info!("{change}"));
-        applied.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-        Ok(())
+        applied.marked.iter().chain(&applied.warnings).for_each(|warning| tracing::warn!("{warning}"));
+        Ok(applied.is_partial)
     }
 }

@@ -51,7 +51,7 @@ impl Setup<'_> {
         Ok(Some(Setup { settings, declaration }))
     }
 
-    /// Ends when the node may be ready. A refusal ends only a first start: later, its remedy may need the running store.
+    /// Ends when the node may be ready. A refusal ends only a new store's start: later, its remedy may need the running store.
     pub(crate) async fn run(
         self,
         root: RootAccess,
@@ -63,12 +63,18 @@ impl Setup<'_> {
             sleep(RETRY_PAUSE).await;
         }
         let (client, node) = (root.client(None), &self.settings.node);
+        let identities = root.identities.clone();
+        // A replaced node, or a gateway without a volume, is new in an old store.
+        let is_new_store = || {
+            self.settings.is_temporary
+                || (origin == Origin::Created && !identities.latest().applied_files().has_finished_any())
+        };
         let mut file = self.declaration.map(|declaration| StartFile::new(declaration, root, node, origin));
         let obstacle = match &file {
             Some(file) => file.obstacle().await,
             None => None,
         };
-        let postponed = file.take_if(|_| obstacle.is_some());
+        let postponed = file.take_if(|_| obstacle.is_some()).map(StartFile::postpone);
         let attempt = async || {
             let remark = match &file {
                 Some(file) => file.apply().await?,
@@ -79,7 +85,7 @@ impl Setup<'_> {
         loop {
             match attempt().await {
                 Ok(remark) => break report(&status, remark),
-                Err(error) if origin == Origin::Created && !error.is_transient() => {
+                Err(error) if is_new_store() && !error.is_transient() => {
                     return Err(StartError::Apply(error.to_string()));
                 }
                 Err(error) => pause_after(error, &status).await,
@@ -105,8 +111,8 @@ fn report(status: &Status, remark: Option<String>) {
 async fn pause_after(error: ApplyError, status: &Status) {
     tracing::warn!("{error}");
     // Health checks need no sign-in, so only the log names users and buckets.
-    let remark =
-        "setting up failed and is retried: mend what the log names, or start without --apply and --bucket";
+    let remark = "setting up failed and is retried: mend what the log names (an edited file needs a restart), or \
+                  start without --apply and --bucket";
     report(status, Some(remark.to_owned()));
     sleep(if error.is_transient() { RETRY_PAUSE } else { REFUSED_PAUSE }).await;
 }

@@ -75,7 +75,13 @@ impl Declared for File<'_> {
     async fn check(&self, _: BTreeSet<String>) -> Result<(), String> {
         let directory = self.identities.current().map_err(|error| error.to_string())?;
         // Only a claim makes a new node with a new file wait.
-        let probe = FileStart { id: StartId(0), node: String::new(), is_first: true, file: String::new() };
+        let probe = FileStart {
+            id: StartId(0),
+            node: String::new(),
+            is_first: true,
+            file: "new".to_owned(),
+            postponed_at: None,
+        };
         if let esker_iam::FileStep::Wait(claim) = directory.applied_files().clone().begin(&probe, None) {
             self.s3.host.oracle.saw(if claim.node == self.node {
                 "own claim resumed"
@@ -86,13 +92,14 @@ impl Declared for File<'_> {
         Ok(())
     }
 
-    async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<(), String> {
-        let directory = self.identities.latest();
+    async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<bool, String> {
+        let (directory, mut is_partial) = (self.identities.latest(), false);
         for name in users_of(self.number) {
             if !not_to_create.contains(&format!("user/{name}")) {
                 self.send(claim, format!("Action=CreateUser&UserName={name}")).await?;
             } else if directory.named(directory.first_account().id, EntityKind::User, &name).is_none() {
                 self.s3.host.oracle.saw("revoked user left out");
+                is_partial = true;
                 continue;
             }
             if !not_to_create.contains(&format!("key/{name}")) {
@@ -100,7 +107,7 @@ impl Declared for File<'_> {
                 self.send(claim, format!("Action=ImportAccessKey&UserName={name}&{pair}")).await?;
             }
         }
-        Ok(())
+        Ok(is_partial)
     }
 }
 
@@ -120,7 +127,8 @@ async fn restart(s3: &S3Client, session: &Session, node: String) {
         }
         let number = newest_file(host).saturating_sub(host.random.below(2));
         let (id, is_first) = (StartId(host.random.u64()), host.random.chance(1, 4));
-        let start = FileStart { id, node: node.clone(), is_first, file: number.to_string() };
+        let start =
+            FileStart { id, node: node.clone(), is_first, file: number.to_string(), postponed_at: None };
         let file = File { number, node: &node, s3, identities };
         let applying = host.retry(async || start_file::apply(identities, &start, &file).await);
         let outcome = match host.random.chance(1, 4) {
@@ -129,7 +137,7 @@ async fn restart(s3: &S3Client, session: &Session, node: String) {
         };
         host.note(format_args!("{start:?} ends: {outcome:?}"));
         match outcome {
-            Some(Outcome::Applied) => {
+            Some(Outcome::Applied | Outcome::Partial) => {
                 host.oracle.saw("file applied");
                 if identities
                     .latest()
