@@ -11,7 +11,7 @@ use esker_index::command::{ChangeIdentities, Command, CommandBody, RaiseLevel, S
 use esker_index::keys::{self, RowKind};
 use esker_index::query::{ListDirectory, QuerySpec as _};
 use esker_index::records::DirectoryEntry;
-use esker_index::records::{ErasureRecord, IdentitiesRecord, Record as _};
+use esker_index::records::{ErasureRecord, GroupRecord, IdentitiesRecord, Record as _};
 use esker_index::repair::{self, Finding, FurtherGroup, Rules};
 use esker_index::rows::{ReadRows, RowsError};
 use esker_kv::{Engine, EngineKind, KvError, Options};
@@ -22,7 +22,7 @@ use esker_node::start_error::StartError;
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, IndexStart, NodeStore};
 use esker_types::{
-    BlobId, BucketId, BucketName, ByteRange, FormatLevel, GroupId, NodeId, NodeRole, RequestId, Timestamp,
+    BlobId, BucketId, BucketName, ByteRange, FormatLevel, GroupId, NodeId, NodeRole, RequestId,
 };
 use esker_wal::{Wal, WalError};
 use std::collections::BTreeMap;
@@ -155,7 +155,7 @@ impl Rebuilt {
             if group == GroupId::DIRECTORY {
                 rules.directory = buckets_in_directory(&seed)?;
                 if recovered.may_lack_changes() || found.iter().any(is_about_identities) {
-                    doubt_revocations(&seed, recovered.time, world)?;
+                    doubt_revocations(&seed)?;
                 }
             } else if recovered.last == (0, 0) && found.is_empty() {
                 // The empty keyspaces of a replica that was deleted.
@@ -254,12 +254,21 @@ fn is_about_identities(finding: &Finding) -> bool {
 }
 
 /// Keeps `esker server --apply` from creating users and keys whose revocation may be lost.
-fn doubt_revocations(seed: &Seed, time: Timestamp, world: &World) -> io::Result<()> {
+fn doubt_revocations(seed: &Seed) -> io::Result<()> {
+    // The repair may have advanced the group's time.
+    let row = seed.rows()?.get(&keys::group()).map_err(io::Error::other)?;
+    let GroupRecord { time, level, .. } =
+        row.map(GroupRecord::decode).transpose().map_err(io::Error::other)?.unwrap_or_default();
+    // Releases that may still open this store can't read the row.
+    if level < FormatLevel::Six {
+        return Ok(());
+    }
     let row = seed.rows()?.get(&keys::identities_record()).map_err(io::Error::other)?;
     let record = row.map(IdentitiesRecord::decode).transpose().map_err(io::Error::other)?;
     let known = record.map_or(0, |record| record.version);
     let body = ChangeIdentities { known, changes: vec![Directory::doubt_all_names()] }.into();
-    let request = RequestId::from_bytes(u128::from(world.random.u64()).to_be_bytes());
+    // The same remains must give the same rows, from which a salvage takes its name.
+    let request = RequestId::from_bytes((u128::from(time.micros()) << 64 | u128::from(known)).to_be_bytes());
     seed.apply(&Command { request, deadline: time, proposed_at: time, body })
 }
 
