@@ -177,6 +177,11 @@ fn a_start_keeps_a_rotated_secret_and_the_deny_of_a_renamed_user() {
         store_of("buckets.data.public = true").tree["buckets"]["data"]["policy"]["Statement"][0].clone();
     store.tree["buckets"]["data"]["policy"]["Statement"].as_array_mut().unwrap().push(public);
     assert_eq!(steps(&old, &store, Mode::Start(&file(&old).names()))[0].after, denial);
+    store.tree["buckets"]["data"]["policy"]["Statement"][0]["Principal"] = "*".into();
+    assert_eq!(
+        steps(&old, &store, Mode::Start(&file(&old).names()))[0].after["Statement"][0]["Principal"],
+        "*"
+    );
 }
 
 #[test]

@@ -179,11 +179,11 @@ pub(super) fn drop_removed(wanted: &mut Value, store: &Store, known: &BTreeSet<S
     dropped.iter().map(warning).collect()
 }
 
-/// Adds the stored Denies of named principals. Removed ones appear as ids, which the server would refuse.
+/// Adds the stored Denies. Removed principals appear in them as ids such as `AIDA…`, which the server would refuse.
 fn keep_denials(stored: &Value, statements: &mut Vec<Value>) {
-    for denial in policy::denials(stored).into_iter().filter(|it| !it["Principal"]["AWS"].is_null()) {
+    for denial in policy::denials(stored) {
         let mut denial = denial.clone();
-        if drop_principals(&mut denial, |name| !text(name).starts_with("arn:"))
+        if drop_principals(&mut denial, |name| text(name).starts_with(char::is_uppercase))
             && !statements.contains(&denial)
         {
             // The file may use it, too.
