@@ -180,7 +180,7 @@ class Build:
         """Starts the server with the package's user, settings and command."""
         package = artifact(f"esker_*_{DEBIAN_NAMES[self.architecture]}.deb")
         script = f"""
-            dpkg --install {"--force-architecture --ignore-depends=libc6" if self.emulator else ""} /esker.deb
+            dpkg --install {"--force-architecture --force-depends" if self.emulator else ""} /esker.deb
             test -s /usr/share/man/man1/esker-server.1.gz
             install -d -o esker /var/lib/esker
             sed -i s/127.0.0.1/0.0.0.0/ /etc/esker/esker.toml

@@ -21,7 +21,17 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import IncompleteReadError, ResponseStreamingError
 from common import fails, policy_of
-from kubernetes_cluster import MACHINES, REPOSITORY, STATE, VERSION, ctr, eventually, load_image, sh, write
+from kubernetes_cluster import (
+    MACHINES,
+    REPOSITORY,
+    STATE,
+    VERSION,
+    ctr,
+    eventually,
+    load_image,
+    sh,
+    write,
+)
 
 PAGE = (REPOSITORY / "docs/kubernetes.md").read_text(encoding="utf-8")
 IMAGE = "registry.example.com/esker"

@@ -185,7 +185,12 @@ pub(super) mod tests {
         ];
         let comparison =
             Comparison { setup: Setup::OneNode, load: "PUT 2 MiB".to_owned(), size: 2 << 20, figures };
-        Report { versions: vec![("SeaweedFS", None)], comparisons: vec![comparison], mixed: Vec::new() }
+        Report {
+            versions: vec![("SeaweedFS", None)],
+            comparisons: vec![comparison],
+            mixed: Vec::new(),
+            start: String::new(),
+        }
     }
 
     #[test]
