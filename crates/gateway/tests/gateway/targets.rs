@@ -68,6 +68,7 @@ async fn neither_a_secret_nor_a_webhooks_query_comes_back() {
     let expected = json!({
         "name": "hook", "account": account(), "arn": format!("arn:aws:sqs:us-east-1:{}:hook", account()),
         "kind": "webhook", "url": format!("http://{address}/in"), "hasSecret": true, "messages": null, "deliveries": [],
+        "hasHiddenQuery": true,
     });
     assert_eq!(parsed(add(&world, "hook", body).await), expected);
     assert_eq!(listed(&world).await, json!([expected]));
