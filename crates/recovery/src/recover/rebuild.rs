@@ -257,18 +257,16 @@ fn is_about_identities(finding: &Finding) -> bool {
 fn doubt_revocations(seed: &Seed) -> io::Result<()> {
     // The repair may have advanced the group's time.
     let row = seed.rows()?.get(&keys::group()).map_err(io::Error::other)?;
-    let GroupRecord { time, level, .. } =
+    let GroupRecord { time, .. } =
         row.map(GroupRecord::decode).transpose().map_err(io::Error::other)?.unwrap_or_default();
-    // Releases that may still open this store can't read the row.
-    if level < FormatLevel::Six {
-        return Ok(());
-    }
     let row = seed.rows()?.get(&keys::identities_record()).map_err(io::Error::other)?;
     let record = row.map(IdentitiesRecord::decode).transpose().map_err(io::Error::other)?;
     let known = record.map_or(0, |record| record.version);
     let body = ChangeIdentities { known, changes: vec![Directory::doubt_all_names()] }.into();
-    // The same remains must give the same rows, from which a salvage takes its name.
-    let request = RequestId::from_bytes((u128::from(time.micros()) << 64 | u128::from(known)).to_be_bytes());
+    // The same remains must give the same rows, from which a salvage takes its name. Bit 63 sets the id apart from
+    // those of the recovery's other commands.
+    let request =
+        RequestId::from_bytes((u128::from(time.micros()) << 64 | 1 << 63 | u128::from(known)).to_be_bytes());
     seed.apply(&Command { request, deadline: time, proposed_at: time, body })
 }
 
