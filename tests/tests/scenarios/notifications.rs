@@ -177,7 +177,7 @@ fn a_target_that_hangs_or_answers_without_end_delays_neither_writes_nor_another_
         source.await_drained(name);
         assert_eq!(keys(webhook).len(), WRITES + 2, "{name}");
     }
-    let grown = server.rss_peak_bytes() - memory;
+    let grown = server.rss_peak_bytes().saturating_sub(memory);
     assert!(grown < 100 << 20, "the server has grown by {grown} bytes");
 }
 
