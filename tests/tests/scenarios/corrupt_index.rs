@@ -152,16 +152,6 @@ async fn a_lost_lock_and_a_lost_deny_fail_closed() {
     let stored =
         send(&server, Request::new("PUT", "/vault/deed").header("x-amz-meta-mark", "the-deed").body("deed"));
     let deed = format!("/vault/deed?versionId={}", stored.header("x-amz-version-id").expect("a version"));
-    let added = esker_aws(&server, &["user", "add", "anna", "--policy", "read-write"]).success();
-    let value = |name: &str| {
-        let mut words = added.split_whitespace();
-        words
-            .find_map(|word| word.strip_prefix(name))
-            .unwrap_or_else(|| panic!("{added}"))
-            .trim_matches('\'')
-            .to_owned()
-    };
-    let keys = (value("AWS_ACCESS_KEY_ID="), value("AWS_SECRET_ACCESS_KEY="));
     let server = flush(server);
     let retention = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>2099-01-01T00:00:00Z</RetainUntilDate></Retention>";
     let request = Request::new("PUT", &format!("{deed}&retention")).body(retention);
@@ -180,6 +170,17 @@ async fn a_lost_lock_and_a_lost_deny_fail_closed() {
     let server = start(&data);
     assert_eq!(send(&server, Request::new("DELETE", &deed)).status, 403);
     assert_eq!(unreadable(&server, small), [], "root still reads");
+    // Only now: a recovery removes every credential that the corrupt table's Bloom filter matches, also by chance.
+    let added = esker_aws(&server, &["user", "add", "anna", "--policy", "read-write"]).success();
+    let value = |name: &str| {
+        let mut words = added.split_whitespace();
+        words
+            .find_map(|word| word.strip_prefix(name))
+            .unwrap_or_else(|| panic!("{added}"))
+            .trim_matches('\'')
+            .to_owned()
+    };
+    let keys = (value("AWS_ACCESS_KEY_ID="), value("AWS_SECRET_ACCESS_KEY="));
     let anna = sdk::client_as(&server, &keys.0, &keys.1, REGION);
     let read = || anna.get_object().bucket("photos").key("001").send();
     sdk::assert_fails(read().await, 403, "AccessDenied");
