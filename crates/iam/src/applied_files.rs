@@ -142,6 +142,11 @@ impl AppliedFiles {
         self.is_claimed_by(start).then(|| self.settle(is_partial)).is_some()
     }
 
+    /// Records that the store was found to match this file.
+    pub fn confirm(&mut self, file: &str) {
+        self.is_partial &= self.settled.last().is_none_or(|last| last != file);
+    }
+
     fn settle(&mut self, is_partial: bool) {
         self.unfinished.drain(..).for_each(|file| append(&mut self.settled, file));
         (self.claim, self.is_partial) = (None, is_partial);

@@ -14,6 +14,10 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 const ROWS: u64 = 1024;
 /// One more row, for what may have been removed without a record. Once it has overflowed, that is everything.
 const DOUBTS: u64 = ROWS;
+/// And an empty one, which shows that the record is older than any removal.
+const BEGINNING: u64 = ROWS + 1;
+/// The first version of the identities that can be a removal: it follows the identity key's mark and a new user.
+const FIRST_REMOVAL: u64 = 3;
 /// About 20 KiB.
 pub(crate) const DIGESTS_MAX: usize = 1000;
 
@@ -36,8 +40,8 @@ impl Revocations {
         self.named.len() + self.generated.len() >= DIGESTS_MAX
     }
 
-    fn into_doubts_row(self) -> (String, Option<Bytes>) {
-        (RowName::Revocations(DOUBTS).to_string(), Some(Row::Revocations(self).encode()))
+    fn into_row(self, number: u64) -> (String, Option<Bytes>) {
+        (RowName::Revocations(number).to_string(), Some(Row::Revocations(self).encode()))
     }
 
     fn trim(&mut self) {
@@ -93,40 +97,51 @@ impl Directory {
 
     /// The change after which any user or key may once have existed: for a store that has lost changes. Needs format level 6.
     pub fn doubt_all_names() -> (String, Option<Bytes>) {
-        Revocations { has_overflowed: true, ..Revocations::default() }.into_doubts_row()
+        Revocations { has_overflowed: true, ..Revocations::default() }.into_row(DOUBTS)
     }
 
-    /// The same for these names only. None if they all [count as such](Self::ever_existing) already.
-    pub fn doubt_names(&self, names: &BTreeSet<String>) -> Option<(String, Option<Bytes>)> {
-        let known = self.ever_existing(names.clone());
-        let mut row = self.revocations_in(DOUBTS).cloned().unwrap_or_default();
-        row.named.extend(names.difference(&known).map(|name| digest_of(name)));
-        row.trim();
-        (known != *names).then(|| row.into_doubts_row())
+    /// The change that shows the record to be complete, unless identities of this version are too old. Needs format level 6.
+    pub fn begin_revocations(version: u64) -> Option<(String, Option<Bytes>)> {
+        (version < FIRST_REMOVAL).then(|| Revocations::default().into_row(BEGINNING))
+    }
+
+    /// The change that must precede a store's first file: below format level 6, removals left no record.
+    pub fn doubt_unrecorded(&self) -> Option<(String, Option<Bytes>)> {
+        let has_had_file = !self.applied_files().newest().is_empty();
+        let is_decided = has_had_file || self.doubts_all_names() || self.revocations_in(BEGINNING).is_some();
+        (!is_decided).then(|| Self::begin_revocations(self.version()).unwrap_or_else(Self::doubt_all_names))
+    }
+
+    /// Whether any user or key may once have existed.
+    pub fn doubts_all_names(&self) -> bool {
+        self.revocations_in(DOUBTS).is_some_and(|row| row.has_overflowed)
+    }
+
+    /// Whether a file's `user/NAME` or `key/ID` exists.
+    pub fn has_declared(&self, name: &str) -> bool {
+        match name.split_once('/') {
+            Some(("user", user)) => self.named(self.first_account().id, EntityKind::User, user).is_some(),
+            Some(("key", id)) => self.access_key(id).is_some(),
+            _ => false,
+        }
     }
 
     /// Those of a file's `user/NAME` (in lower case) and `key/ID` that exist, or may once have.
     pub fn ever_existing(&self, mut names: BTreeSet<String>) -> BTreeSet<String> {
-        if self.revocations_in(DOUBTS).is_some_and(|row| row.has_overflowed) {
+        if self.doubts_all_names() {
             return names;
         }
         // A file may have moved a key to another user, so all rows count.
         let removed: HashSet<&u64> =
             self.revocations().flat_map(|(_, row)| row.named.iter().chain(&row.generated)).collect();
-        let is_in_doubt = |name: &String| {
-            name.starts_with("user/")
-                && self.revocations_in(digest_of(name) % ROWS).is_some_and(|row| row.has_overflowed)
-        };
         let are_keys_in_doubt = self.revocations().any(|(_, row)| row.has_overflowed);
         let are_generated_in_doubt = self.revocations().any(|(_, row)| row.is_full());
         names.retain(|name| {
-            let may_exist = match name.split_once('/') {
-                Some(("user", user)) => self.named(self.first_account().id, EntityKind::User, user).is_some(),
-                Some(("key", id)) if are_generated_in_doubt && id.starts_with("AKIA") => true,
-                Some(("key", id)) => are_keys_in_doubt || self.access_key(id).is_some(),
-                _ => false,
+            let is_in_doubt = match name.strip_prefix("key/") {
+                Some(id) => are_keys_in_doubt || (are_generated_in_doubt && id.starts_with("AKIA")),
+                None => self.revocations_in(digest_of(name) % ROWS).is_some_and(|row| row.has_overflowed),
             };
-            may_exist || is_in_doubt(name) || removed.contains(&digest_of(name))
+            is_in_doubt || self.has_declared(name) || removed.contains(&digest_of(name))
         });
         names
     }

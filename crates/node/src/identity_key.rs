@@ -8,7 +8,7 @@ use crate::proposals::Proposals;
 use esker_cluster::ViewHandle;
 use esker_env::{Disk, DiskError, Permissions, Random, read_file, write_atomically};
 use esker_gateway::IdentityKeys;
-use esker_iam::{IdentityKey, KeyMark, RootKeys};
+use esker_iam::{Directory, IdentityKey, KeyMark, RootKeys};
 use esker_index::command::ChangeIdentities;
 use esker_index::query::ListIdentities;
 use esker_rpc::transport::PlainCalls;
@@ -257,8 +257,11 @@ impl KeyKeeper {
                 let key = kept.unwrap_or_else(|| self.make());
                 // First, so that the cluster never counts on a key that nobody has.
                 self.keep(key).await?;
-                let row = KeyMark::of(&IdentityKey::new(key)).row();
-                let change = ChangeIdentities { known: version, changes: vec![row] };
+                let mut changes = vec![KeyMark::of(&IdentityKey::new(key)).row()];
+                if self.proposals.level() >= FormatLevel::Six {
+                    changes.extend(Directory::begin_revocations(version));
+                }
+                let change = ChangeIdentities { known: version, changes };
                 match self.proposals.propose(change.into()).await? {
                     Ok(()) => Ok(key),
                     Err(_) => Err(KeyError::Busy),

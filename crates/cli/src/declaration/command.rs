@@ -124,7 +124,7 @@ pub(crate) async fn run_apply(cx: &Context, given: Apply) -> Result<Report, Erro
         terminal::print(&shown)?;
     }
     let bar = terminal::progress(Some(total), "changes");
-    let executor = Executor { client: &client, file: &file, store: &store, mode, progress: &|| bar.inc(1) };
+    let executor = Executor { client: &client, file: &file, store: &store, mode, progress: &|_| bar.inc(1) };
     let Err(error) = executor.run(&plan.steps).await else {
         return Ok(report(&format!("applied {changes}\n"), &plan, total));
     };

@@ -27,7 +27,7 @@ pub(super) struct Executor<'a> {
     pub(super) store: &'a Store,
     pub(super) mode: Mode<'a>,
     /// Called after each step.
-    pub(super) progress: &'a (dyn Fn() + Sync),
+    pub(super) progress: &'a (dyn Fn(&Step) + Sync),
 }
 
 impl Executor<'_> {
@@ -51,7 +51,7 @@ impl Executor<'_> {
                 return;
             }
             match self.with_retries(step).await {
-                Ok(()) => (self.progress)(),
+                Ok(()) => (self.progress)(step),
                 Err(error) => _ = failure.set(error),
             }
         }

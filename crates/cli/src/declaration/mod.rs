@@ -41,17 +41,13 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 /// For a secret, a policy or certificates.
 const INCLUDED_BYTES_MAX: u64 = 128 << 10;
 
-/// What a start has done, as lines for a log.
+/// A line for the log of a start.
 #[derive(Debug)]
-pub struct Applied {
-    /// The changes, without their values.
-    pub changes: Vec<String>,
-    /// Further changes, which a plan would mark.
-    pub marked: Vec<String>,
-    /// Whether something that the file declares was left out.
-    pub is_partial: bool,
-    /// What was left as it is, and why.
-    pub warnings: Vec<String>,
+pub enum LogLine {
+    /// A change that was made, without its values.
+    Change(String),
+    /// A change that a plan would mark, or what is left as it is.
+    Warning(String),
 }
 
 impl Declaration {
@@ -94,28 +90,33 @@ impl Declaration {
         all
     }
 
-    /// Finds the mistakes that [`Declaration::apply_at_start`] would, and changes nothing.
+    /// Finds the mistakes that [`Declaration::apply_at_start`] would, and changes nothing. Returns whether the store matches.
     pub async fn check_at_start(
         &self,
         client: &Client,
         declared_before: &BTreeSet<String>,
-    ) -> Result<(), ApplyError> {
-        self.plan(client, Mode::Start(declared_before)).await.map(drop)
+    ) -> Result<bool, ApplyError> {
+        let (_, plan) = self.plan(client, Mode::Start(declared_before)).await?;
+        Ok(plan.steps.is_empty() && !plan.falls_short)
     }
 
     /// Applies the file unattended. It prunes, enables and resumes nothing, replaces no key, and does not create the users and
-    /// keys whose [names](Declaration::names) are in `declared_before`.
+    /// keys whose [names](Declaration::names) are in `declared_before`. Returns whether it left anything out.
     pub async fn apply_at_start(
         &self,
         client: &Client,
         declared_before: &BTreeSet<String>,
-    ) -> Result<Applied, ApplyError> {
+        log: fn(LogLine),
+    ) -> Result<bool, ApplyError> {
         let mode = Mode::Start(declared_before);
         let (store, Plan { steps, warnings, falls_short }) = self.plan(client, mode).await?;
-        Executor { client, file: self, store: &store, mode, progress: &|| () }.run(&steps).await?;
-        let lines =
-            |is_marked| steps.iter().filter(|it| it.is_marked() == is_marked).map(Step::summary).collect();
-        Ok(Applied { changes: lines(false), marked: lines(true), is_partial: falls_short, warnings })
+        warnings.into_iter().map(LogLine::Warning).for_each(log);
+        let progress = &|step: &Step| match step.is_marked() {
+            true => log(LogLine::Warning(step.summary())),
+            false => log(LogLine::Change(step.summary())),
+        };
+        Executor { client, file: self, store: &store, mode, progress }.run(&steps).await?;
+        Ok(falls_short)
     }
 
     async fn plan(&self, client: &Client, mode: Mode<'_>) -> Result<(Store, Plan), ApplyError> {

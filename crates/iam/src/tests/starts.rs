@@ -53,14 +53,21 @@ fn no_number_of_removals_makes_an_imported_key_new_again() {
 }
 
 #[test]
-fn names_in_doubt_count_as_removed() {
-    let (mut world, all) = (World::new(), "key/one key/two user/anna user/berta");
-    let names = ["key/one", "user/anna"].map(str::to_owned).into();
-    world.directory.apply(1, world.directory.doubt_names(&names)).unwrap();
-    assert_eq!(known(&world, all), "key/one user/anna");
-    assert_eq!(world.directory.doubt_names(&names), None);
-    world.directory.apply(2, [Directory::doubt_all_names()]).unwrap();
-    assert_eq!(known(&world, all), all);
+fn a_store_that_is_older_than_its_record_doubts_all_names() {
+    let (all, mut files) = ("key/one user/anna", AppliedFiles::default());
+    run(&mut files, &start(1, "a"));
+    for (version, row, expected) in [
+        (2, None, ""),
+        (3, None, all),
+        (9, Directory::begin_revocations(0), ""),
+        (9, Some(files.row()), ""),
+        (1, Some(Directory::doubt_all_names()), all),
+    ] {
+        let mut world = World::new();
+        world.directory.apply(version, row).unwrap();
+        world.directory.apply(version + 1, world.directory.doubt_unrecorded()).unwrap();
+        assert_eq!((known(&world, all).as_str(), world.directory.doubt_unrecorded()), (expected, None));
+    }
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! The file of `--apply`, as [`start_file`] applies it.
 
 use super::{RETRY_PAUSE, RootAccess};
-use esker_cli::declaration::{ApplyError, Declaration};
-use esker_env::{OsRandom, Random as _};
+use esker_cli::declaration::{ApplyError, Declaration, LogLine};
+use esker_env::{Backoff, OsRandom, Random as _};
 use esker_iam::{FileStart, StartId};
 use esker_node::settings::Settings;
 use esker_node::start_file::{self, Declared, Outcome};
@@ -15,6 +15,8 @@ use tokio::time::{Instant, sleep};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a new node leaves to the founder of its cluster to raise the format level.
 const FORMING_TIME: Duration = Duration::from_secs(30);
+/// Between two comparisons of store and file, each of which reads all that the file declares.
+const COMPARISONS: Backoff = Backoff::doubling(Duration::from_secs(1), Duration::from_secs(300));
 
 const OUTDATED: &str = "the file of --apply is NOT applied: another node has started with a newer one. Give this node that \
                         file, or go back to this one with esker apply";
@@ -22,6 +24,8 @@ const OVERTAKEN: &str = "the file of --apply is NOT applied: another node's file
                          that you want";
 const PARTIAL: &str =
     "the file of --apply was only partly applied: esker apply FILE --check shows what still differs";
+const IN_DOUBT: &str = "a start creates no users or keys in a store that was restored, recovered or upgraded from format \
+                        level 5 or earlier: check that the file has none that were revoked, and run esker apply FILE";
 
 /// The file of one start.
 pub(super) struct StartFile {
@@ -72,12 +76,21 @@ impl StartFile {
 
     /// Applies the file if that is due. Returns why it stays unapplied, if it does.
     pub(super) async fn apply(&self) -> Result<Option<String>, ApplyError> {
-        let remark = match start_file::apply(&self.root.identities, &self.start, self).await? {
+        let identities = &self.root.identities;
+        while let Err(error) = identities.update(|it| ((), Vec::from_iter(it.doubt_unrecorded()))).await {
+            tracing::info!(%error, "waiting for the record of removals");
+            sleep(RETRY_PAUSE).await;
+        }
+        let remark = match start_file::apply(identities, &self.start, self).await? {
             Outcome::Applied => {
                 tracing::info!(
                     "the file of --apply is applied; a start never replaces secrets, so use esker apply for that"
                 );
                 return Ok(None);
+            }
+            Outcome::Partial if identities.latest().doubts_all_names() && !self.has_all(&self.names()) => {
+                tracing::warn!("{IN_DOUBT}");
+                PARTIAL
             }
             Outcome::Partial => PARTIAL,
             Outcome::Outdated if self.start.postponed_at.is_some() => OVERTAKEN,
@@ -91,19 +104,26 @@ impl StartFile {
         self
     }
 
-    /// A store that serves below level 6 records no removals, so the users and keys that it lacks then may have been revoked.
-    pub(super) async fn await_record_of_removals(&self) {
-        let (identities, names) = (&self.root.identities, self.names());
-        if identities.level() >= FormatLevel::Six {
-            return;
+    /// Ends when the store matches the file, as after `esker apply`, whose ordinary requests don't say which file they serve.
+    pub(super) async fn await_match(&self) {
+        let (client, names, mut pauses) = (self.root.client(None), self.names(), COMPARISONS);
+        loop {
+            // A revoked user may stay in the file for good, and this needs no request.
+            if !self.has_all(&names) {
+                sleep(RETRY_PAUSE).await;
+            } else if matches!(self.declaration.check_at_start(&client, &names).await, Ok(true)) {
+                break;
+            } else {
+                pauses.wait().await;
+            }
         }
-        while identities.level() < FormatLevel::Six {
-            sleep(POLL_INTERVAL).await;
-        }
-        while let Err(error) = identities.update(|it| ((), Vec::from_iter(it.doubt_names(&names)))).await {
-            tracing::info!(%error, "waiting for the record of removals");
-            sleep(RETRY_PAUSE).await;
-        }
+        start_file::confirm(&self.root.identities, &self.start).await;
+        tracing::info!("the store now matches the file of --apply");
+    }
+
+    fn has_all(&self, names: &BTreeSet<String>) -> bool {
+        let directory = self.root.identities.latest();
+        names.iter().all(|name| directory.has_declared(name))
     }
 }
 
@@ -116,14 +136,15 @@ impl Declared for StartFile {
     }
 
     async fn check(&self, not_to_create: BTreeSet<String>) -> Result<(), ApplyError> {
-        self.declaration.check_at_start(&self.root.client(None), &not_to_create).await
+        self.declaration.check_at_start(&self.root.client(None), &not_to_create).await.map(drop)
     }
 
     async fn establish(&self, claim: StartId, not_to_create: BTreeSet<String>) -> Result<bool, ApplyError> {
         tracing::info!("applying the file of --apply");
-        let applied = self.declaration.apply_at_start(&self.root.client(Some(claim)), &not_to_create).await?;
-        applied.changes.iter().for_each(|change| tracing::info!("{change}"));
-        applied.marked.iter().chain(&applied.warnings).for_each(|warning| tracing::warn!("{warning}"));
-        Ok(applied.is_partial)
+        let log = |line| match line {
+            LogLine::Change(text) => tracing::info!("{text}"),
+            LogLine::Warning(text) => tracing::warn!("{text}"),
+        };
+        self.declaration.apply_at_start(&self.root.client(Some(claim)), &not_to_create, log).await
     }
 }

@@ -93,6 +93,8 @@ impl Setup<'_> {
         }
         if let Some(file) = postponed {
             tokio::spawn(apply_later(file, status));
+        } else if let Some(file) = file {
+            tokio::spawn(withdraw_remark(file, status));
         }
         Ok(())
     }
@@ -118,15 +120,23 @@ async fn pause_after(error: ApplyError, status: &Status) {
 }
 
 async fn apply_later(file: StartFile, status: Status) {
-    file.await_record_of_removals().await;
     while file.obstacle().await.is_some() {
         sleep(RETRY_PAUSE).await;
     }
     loop {
         match file.apply().await {
-            Ok(remark) => return report(&status, remark),
+            Ok(remark) => break report(&status, remark),
             Err(error) => pause_after(error, &status).await,
         }
+    }
+    withdraw_remark(file, status).await;
+}
+
+/// Withdraws the remark about the file, if there is one, when it is no longer true.
+async fn withdraw_remark(file: StartFile, status: Status) {
+    if status.borrow().is_some() {
+        file.await_match().await;
+        report(&status, None);
     }
 }
 
