@@ -6,7 +6,7 @@ use crate::sample::{Latencies, Sample};
 use esker_env::{Clock, SystemClock};
 use esker_tls::ClientTls;
 use futures::future::try_join_all;
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
@@ -76,7 +76,7 @@ struct Part {
     elapsed: Duration,
 }
 
-/// Lets `clients` clients work, spread over the addresses. `begin` is called when counting begins.
+/// Lets `clients` clients work, spread over the addresses.
 ///
 /// # Errors
 /// A request failed, or was answered otherwise than expected: the turn means nothing then.
@@ -85,14 +85,12 @@ pub async fn drive(
     clients: usize,
     work: &Work<'_>,
     until: Until,
-    begin: impl FnMut(),
 ) -> Result<Turn, CallError> {
     let addresses = addresses.iter().cycle().take(clients);
     let connections =
         try_join_all(addresses.map(|address| Connection::open_with(*address, work.tls))).await?;
     let clock = SystemClock::new();
-    let begin = RefCell::new(Some(begin));
-    let parts = connections.into_iter().map(|connection| client(connection, work, until, &clock, &begin));
+    let parts = connections.into_iter().map(|connection| client(connection, work, until, &clock));
     let parts = try_join_all(parts).await?;
     let (mut latencies, mut replies, mut rates) = (Latencies::default(), BTreeMap::new(), BTreeMap::new());
     for part in parts {
@@ -115,7 +113,6 @@ async fn client(
     work: &Work<'_>,
     until: Until,
     clock: &SystemClock,
-    begin: &RefCell<Option<impl FnMut()>>,
 ) -> Result<Part, CallError> {
     let mut part = Part::default();
     let warm_up = match until {
@@ -127,9 +124,6 @@ async fn client(
         let now = clock.monotonic();
         if counting_since.is_none() && now >= warm_up {
             counting_since = Some(now);
-            if let Some(mut begin) = begin.borrow_mut().take() {
-                begin();
-            }
         }
         let done = match until {
             Until::Time { counted, .. } => now >= warm_up + counted && part.latencies.count() > 0,

@@ -44,7 +44,7 @@ pub async fn fill(
 ) -> Result<(), CallError> {
     let call = |number| Call::put(path(number), body);
     let clients = FILL_CLIENTS.min(usize::try_from(count).unwrap_or(FILL_CLIENTS)).max(1);
-    drive(&[address], clients, &Work::new(&call), Until::Requests(count), || ()).await.map(drop)
+    drive(&[address], clients, &Work::new(&call), Until::Requests(count)).await.map(drop)
 }
 
 /// A DeleteObjects request that names what `entries` yields: key, and version if one is to go.
@@ -85,7 +85,7 @@ pub async fn add_markers(
         delete_objects(bucket, numbers.map(|number| (key(number), None)))
     };
     let work = Work::new(&call);
-    drive(&[address], clients, &work, Until::Requests(count.div_ceil(size)), || ()).await.map(drop)
+    drive(&[address], clients, &work, Until::Requests(count.div_ceil(size))).await.map(drop)
 }
 
 /// A page of a bucket's versions: the call, given where the page before it ended.

@@ -274,17 +274,17 @@ mod tests {
         let (address, _dir) = serve().await;
         let body = Body::of_size(100);
         let put = |number| Call::put(format!("/b/{number}"), &body);
-        let turn = drive(&[address], 4, &Work::new(&put), Until::Requests(50), || ()).await.unwrap();
+        let turn = drive(&[address], 4, &Work::new(&put), Until::Requests(50)).await.unwrap();
         assert_eq!((turn.sample.requests, turn.replies.get(&200).copied()), (50, Some(50)));
         let get = |number| Call::get(format!("/b/{}", number % 50));
         let work = || Work { length: Some(100), ..Work::new(&get) };
         let time = Until::Time { warm_up: Duration::ZERO, counted: Duration::ZERO };
-        let turn = drive(&[address], 3, &work(), time, || ()).await.unwrap();
+        let turn = drive(&[address], 3, &work(), time).await.unwrap();
         // Each client at least once, however short the time.
         assert!(turn.sample.requests >= 3 && turn.sample.rate > 0.0);
         let shorter = Work { length: Some(99), ..work() };
-        assert!(drive(&[address], 1, &shorter, time, || ()).await.is_err());
+        assert!(drive(&[address], 1, &shorter, time).await.is_err());
         let beyond = |_| Call::get("/b/51");
-        assert!(drive(&[address], 1, &Work::new(&beyond), time, || ()).await.is_err());
+        assert!(drive(&[address], 1, &Work::new(&beyond), time).await.is_err());
     }
 }

@@ -4,7 +4,6 @@ use super::context::{Context, RunError};
 use crate::client::drive::{Turn, Until, Work, drive};
 use crate::process::{Process, cpu_of};
 use crate::sample::Series;
-use std::cell::RefCell;
 use std::net::SocketAddr;
 
 /// How many short turns take the time of an ordinary one.
@@ -29,16 +28,11 @@ impl<'a> Subject<'a> {
 
     pub(super) async fn run(&self, clients: usize, until: Until) -> Result<Turn, RunError> {
         let addresses: Vec<SocketAddr> = self.processes.iter().map(|process| process.s3()).collect();
-        let before = RefCell::new(None);
-        let begin = || {
-            before.replace(Some(cpu_of(&self.processes)));
-        };
-        let mut turn = drive(&addresses, clients, &self.work, until, begin).await?;
-        let after = cpu_of(&self.processes)?;
-        if let Some(before) = before.into_inner() {
-            let requests = u32::try_from(turn.sample.requests.max(1)).unwrap_or(u32::MAX);
-            turn.sample.cpu = after.saturating_sub(before?) / requests;
-        }
+        let before = cpu_of(&self.processes)?;
+        let mut turn = drive(&addresses, clients, &self.work, until).await?;
+        // With the warm-up, because requests are under way when that ends.
+        let requests = u32::try_from(turn.replies.values().sum::<u64>().max(1)).unwrap_or(u32::MAX);
+        turn.sample.cpu = cpu_of(&self.processes)?.saturating_sub(before) / requests;
         Ok(turn)
     }
 }

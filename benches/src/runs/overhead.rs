@@ -32,8 +32,7 @@ impl Node {
         let (node, body) = (Node { process, tls }, Payload::of_size(SIZE));
         node.call(&Call::new(Method::PUT, "/bench"), 200).await?;
         let put = |number| Call::put(format!("/bench/old/{number}"), &body);
-        drive(&[node.process.s3()], CLIENTS, &node.subject(&put).work, Until::Requests(OBJECTS), || ())
-            .await?;
+        drive(&[node.process.s3()], CLIENTS, &node.subject(&put).work, Until::Requests(OBJECTS)).await?;
         Ok(node)
     }
 
