@@ -14,6 +14,7 @@ use std::num::NonZero;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 /// Runs the macro benchmarks; `cargo xtask bench` builds what they need and calls this
 #[derive(Parser)]
@@ -21,10 +22,10 @@ struct Args {
     /// The binary `esker`, built for release
     #[arg(long)]
     esker: PathBuf,
-    /// The bare floor
-    #[arg(long)]
+    /// The bare floor, which --peers does not need
+    #[arg(long, default_value = "floor")]
     floor: PathBuf,
-    /// An earlier binary, for the scenario `baseline`
+    /// An earlier binary, for the scenario `baseline` or for --peers
     #[arg(long)]
     baseline: Option<PathBuf>,
     /// A directory on the disk that is to be measured; what is made there is removed
@@ -36,12 +37,15 @@ struct Args {
     /// With ten million versions and whole gibibytes
     #[arg(long)]
     long: bool,
-    /// Compares with MinIO, SeaweedFS and Garage instead, as far as they are on the PATH; on three nodes only with MinIO
+    /// Compares with MinIO, SeaweedFS and Garage instead, as far as they are on the PATH
     #[arg(long, conflicts_with = "long")]
     peers: bool,
     /// How many turns each subject takes; more of them show smaller differences
     #[arg(long)]
     rounds: Option<NonZero<usize>>,
+    /// How long a turn is counted, in milliseconds
+    #[arg(long, value_name = "MS")]
+    turn_ms: Option<NonZero<u64>>,
     /// Writes the chart of that comparison here
     #[arg(long, requires = "peers")]
     chart: Option<PathBuf>,
@@ -51,13 +55,14 @@ struct Args {
     /// Writes the table here, too
     #[arg(long)]
     out: Option<PathBuf>,
-    /// Only scenarios whose name contains one of these
+    /// Only scenarios whose name contains one of these; A+B asks for both A and B
     filters: Vec<String>,
 }
 
 impl Args {
     fn chooses(&self, name: &str) -> bool {
-        self.filters.is_empty() || self.filters.iter().any(|filter| name.contains(filter.as_str()))
+        self.filters.is_empty()
+            || self.filters.iter().any(|filter| filter.split('+').all(|part| name.contains(part)))
     }
 
     fn disks(&self) -> peers::Disks {
@@ -97,6 +102,7 @@ fn run(args: &Args) -> Result<ExitCode, Box<dyn Error>> {
     });
     let scale = if args.peers { scale.for_peers() } else { scale };
     let scale = Scale { rounds: args.rounds.map_or(scale.rounds, NonZero::get), ..scale };
+    let scale = args.turn_ms.map_or(scale, |millis| scale.with_turn(Duration::from_millis(millis.get())));
     OsDisk.create_dir_all(&args.scratch)?;
     let scratch = tempfile::tempdir_in(&args.scratch)?;
     let cx = Context::new(scale, args.esker.clone(), args.floor.clone(), scratch.path().to_owned())
@@ -121,7 +127,7 @@ async fn beside_peers(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Err
         peers::compare(cx, args.disks(), |name| args.chooses(name), |name| eprintln!("{name}")).await?;
     if report.is_empty() {
         return Err(format!(
-            "no load's name contains {:?}; try 'one node', 'PUT 16 MiB', spinning, mixed or start",
+            "no load's name contains {:?}; try 'six disks', 'HTTPS+PUT 16 MiB', spinning, mixed or start",
             args.filters
         )
         .into());

@@ -80,7 +80,7 @@ impl Connection {
         Connection::open_with(address, None).await
     }
 
-    /// Connects, by TLS if there is somebody to trust.
+    /// Connects, by TLS if there is somebody to trust. At any address, the certificate must be for `localhost`.
     ///
     /// # Errors
     /// The server doesn't listen, or is not trusted.
@@ -88,9 +88,7 @@ impl Connection {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
         match tls {
-            Some(tls) => {
-                Connection::over(tls.connect(&address.ip().to_string(), stream).await?, address).await
-            }
+            Some(tls) => Connection::over(tls.connect("localhost", stream).await?, address).await,
             None => Connection::over(stream, address).await,
         }
     }

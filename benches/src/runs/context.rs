@@ -96,17 +96,22 @@ impl Context {
         Ok(Process::start(command, Some(dir))?)
     }
 
-    /// A server at 4+2 on these data disks, with three index disks in the scratch directory.
-    pub fn esker_on_disks(&self, disks: &[PathBuf]) -> Result<Process, RunError> {
+    /// A server at 4+2 on these data disks, with so many index disks in the scratch directory.
+    pub fn esker_on_disks(
+        &self,
+        disks: &[PathBuf],
+        index_disks: usize,
+        flags: &[&str],
+    ) -> Result<Process, RunError> {
         let (dir, mut command) = (self.directory()?, diskless_server(&self.esker));
-        for index_disk in ["ssd1", "ssd2", "ssd3"].map(|name| dir.join(name)) {
+        for index_disk in (1..=index_disks).map(|number| dir.join(format!("ssd{number}"))) {
             OsDisk.create_dir_all(&index_disk)?;
             command.arg("--index-disk").arg(index_disk);
         }
         for disk in disks {
             command.arg("--disk").arg(disk);
         }
-        command.args(["--erasure", "4+2", "--allow-shared-device", "true"]).args(ANY_PORTS);
+        command.args(["--erasure", "4+2", "--allow-shared-device", "true"]).args(ANY_PORTS).args(flags);
         Ok(Process::start(command, Some(dir))?)
     }
 

@@ -100,6 +100,15 @@ impl Scale {
         }
     }
 
+    /// Turns of this length, also at the mixed load. Shorter turns read fewer objects, since storing those takes longer than a turn.
+    #[must_use]
+    pub fn with_turn(self, counted: Duration) -> Scale {
+        let read_bytes =
+            self.read_bytes as u128 * counted.min(self.counted).as_millis() / self.counted.as_millis();
+        let read_bytes = usize::try_from(read_bytes).unwrap_or(self.read_bytes);
+        Scale { counted, warm_up: self.warm_up.min(counted / 4), mixed: counted, read_bytes, ..self }
+    }
+
     /// Fewer and shorter turns, or four stores would fill the disk.
     #[must_use]
     pub fn for_peers(self) -> Scale {

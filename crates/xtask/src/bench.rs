@@ -15,7 +15,7 @@ const CHART: &str = "docs/images/performance.svg";
 
 #[derive(Args, Default)]
 pub(crate) struct BenchArgs {
-    /// Compare with MinIO, SeaweedFS and Garage, as far as they are on the PATH (three nodes: MinIO only); a whole run writes docs/performance.md
+    /// Compare with MinIO, SeaweedFS and Garage, as far as they are on the PATH; a whole run writes docs/performance.md
     #[arg(long, conflicts_with = "long")]
     peers: bool,
     /// Measure a build with --release, which compiles sooner but does not optimise jobs; writes nothing
@@ -33,7 +33,10 @@ pub(crate) struct BenchArgs {
     /// How many turns each subject takes; more of them show smaller differences
     #[arg(long, value_name = "N")]
     rounds: Option<NonZero<usize>>,
-    /// Run only scenarios, or with --peers loads, whose name contains one of these
+    /// How long a turn is counted, in milliseconds
+    #[arg(long, value_name = "MS")]
+    turn_ms: Option<NonZero<u64>>,
+    /// Run only scenarios, or with --peers loads, whose name contains one of these; A+B asks for both A and B
     filters: Vec<String>,
 }
 
@@ -44,6 +47,7 @@ impl BenchArgs {
             && !self.release
             && self.baseline.is_none()
             && self.rounds.is_none()
+            && self.turn_ms.is_none()
             && self.filters.is_empty()
     }
 }
@@ -82,6 +86,7 @@ fn measurement(workspace: &Workspace, args: &BenchArgs) -> Result<Command, TaskE
     command.arg("--scratch").arg(workspace.target().join("bench-tmp")).args(args.peers.then_some("--peers"));
     command.args(args.brief.then_some("--brief")).args(args.long.then_some("--long")).args(&args.filters);
     command.args(args.rounds.map(|rounds| format!("--rounds={rounds}")));
+    command.args(args.turn_ms.map(|millis| format!("--turn-ms={millis}")));
     if let Some(binary) = &args.baseline {
         let binary =
             std::path::absolute(binary).map_err(|source| TaskError::File { path: binary.clone(), source })?;

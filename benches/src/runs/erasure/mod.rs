@@ -22,15 +22,15 @@ const LARGE: usize = 16 * MIB;
 const CLIENTS: usize = 9;
 pub(super) const CODED: &[&str] = &["--erasure", "2+1", "--accept-single-parity", "true"];
 pub(super) const REPLICATED: &[&str] = &["--erasure", "off"];
-const CODED_ON_ARRIVAL: &str = "esker_erasure_arrival_coded_bytes_total";
+pub(super) const CODED_ON_ARRIVAL: &str = "esker_erasure_arrival_coded_bytes_total";
 const CODED_LATER: &str = "esker_erasure_coded_bytes_total";
-const FALLEN_BACK: &str = "esker_erasure_arrival_fallback_bytes_total";
+pub(super) const FALLEN_BACK: &str = "esker_erasure_arrival_fallback_bytes_total";
 
 /// The nodes of a cluster that serve requests, with a bucket.
-pub(super) struct Store(pub(super) Vec<Process>);
+struct Store(Vec<Process>);
 
 impl Store {
-    pub(super) async fn new(cx: &Context, flags: &[&str]) -> Result<Store, RunError> {
+    async fn new(cx: &Context, flags: &[&str]) -> Result<Store, RunError> {
         let store = Store(cx.cluster(3, flags)?);
         make_bucket(store.0[0].s3(), "bench").await?;
         store.await_service().await?;
@@ -49,7 +49,7 @@ impl Store {
     }
 
     /// Waits until each node codes uploads, which needs an answer from all others first.
-    pub(super) async fn await_coding(&self) -> Result<(), RunError> {
+    async fn await_coding(&self) -> Result<(), RunError> {
         for node in &self.0 {
             let codes = async || Ok(probe(node).await? && metric(node, CODED_ON_ARRIVAL).await? > 0.0);
             until("a node to code uploads", codes).await?;

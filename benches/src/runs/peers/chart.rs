@@ -1,52 +1,56 @@
 //! Esker's lead over the best peer, as an SVG bar chart on a logarithmic scale.
 
 use super::report::{Comparison, Report};
-use super::stores::Setup;
+use super::setup::{Layout, Scheme, Setup};
 
-const WIDTH: f64 = 860.0;
+const WIDTH: f64 = 1140.0;
 const ROW: f64 = 22.0;
 /// Above the first row.
 const TOP: f64 = 62.0;
 /// The width of a factor of two.
 const DOUBLING: f64 = 52.0;
 /// Where each panel has its line for equal rates.
-const PANELS: [(Setup, &str, f64); 2] = [
-    (Setup::OneNode, "One node, against the best peer", 320.0),
-    (Setup::ThreeNodes, "Three nodes, against MinIO", 640.0),
-];
+const PANELS: [(Layout, f64); 3] =
+    [(Layout::OneNode, 320.0), (Layout::SixDisks, 610.0), (Layout::ThreeNodes, 900.0)];
+/// Between the panels of HTTP and those of HTTPS below them.
+const GAP: f64 = 44.0;
 
 impl Report {
     /// The chart. It has a background of its own, so that it can be read on a dark page too.
     pub fn chart(&self) -> String {
+        let (http, middle) = self.panels(Scheme::Http, TOP);
+        let (https, bottom) = self.panels(Scheme::Https, middle + GAP);
+        let height = bottom + 34.0;
+        let frame = vec![
+            format!(r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13">"#),
+            r##"<rect width="100%" height="100%" fill="#fff"/>"##.to_owned(),
+            r#"<text x="12" y="24" font-weight="bold" font-size="15">Requests a second: Esker ÷ best other store</text>"#.to_owned(),
+            format!(r##"<text x="12" y="{}" fill="#555">Logarithmic scale. Orange rows are lost.</text>"##, bottom + 22.0),
+        ];
+        [frame, http, https].concat().join("\n") + "\n</svg>\n"
+    }
+
+    /// The elements of one panel for each layout, and their lower edge.
+    fn panels(&self, scheme: Scheme, top: f64) -> (Vec<String>, f64) {
+        let panels = PANELS.map(|(layout, axis)| (Setup { layout, scheme }, axis));
         let mut loads: Vec<&str> = Vec::new();
-        for found in PANELS.iter().flat_map(|(setup, ..)| self.of(*setup)) {
+        for found in panels.iter().flat_map(|(setup, _)| self.of(*setup)) {
             if !loads.contains(&found.load.as_str()) {
                 loads.push(&found.load);
             }
         }
-        let bottom = TOP + ROW * loads.len() as f64;
-        let height = bottom + 34.0;
-        let mut svg = vec![
-            format!(r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13">"#),
-            r##"<rect width="100%" height="100%" fill="#fff"/>"##.to_owned(),
-            r#"<text x="12" y="24" font-weight="bold" font-size="15">Requests a second: Esker ÷ other store</text>"#.to_owned(),
-            format!(r##"<text x="12" y="{}" fill="#555">Logarithmic scale. Orange rows are lost.</text>"##, bottom + 22.0),
-        ];
-        for (load, y) in loads.iter().zip(row_tops()) {
-            svg.push(format!(r#"<text x="12" y="{}">{load}</text>"#, y + 15.0));
-        }
-        for (setup, title, axis) in PANELS {
-            svg.push(format!(r#"<text x="{}" y="50" font-weight="bold">{title}</text>"#, axis - DOUBLING));
+        let (mut svg, bottom) = (Vec::new(), top + ROW * loads.len() as f64);
+        let rows = || loads.iter().enumerate().map(|(number, load)| (load, top + ROW * number as f64));
+        svg.extend(rows().map(|(load, y)| format!(r#"<text x="12" y="{}">{load}</text>"#, y + 15.0)));
+        for (setup, axis) in panels {
+            let (x, y) = (axis - DOUBLING, top - 12.0);
+            svg.push(format!(r#"<text x="{x}" y="{y}" font-weight="bold">{setup}</text>"#));
             let measured = |load: &str| self.of(setup).into_iter().find(|found| found.load == load);
-            svg.extend(loads.iter().zip(row_tops()).filter_map(|(load, y)| bar(measured(load)?, axis, y)));
-            svg.push(format!(r##"<path d="M{axis} {TOP}V{bottom}" stroke="#222"/>"##));
+            svg.extend(rows().filter_map(|(load, y)| bar(measured(load)?, axis, y)));
+            svg.push(format!(r##"<path d="M{axis} {top}V{bottom}" stroke="#222"/>"##));
         }
-        svg.join("\n") + "\n</svg>\n"
+        (svg, bottom)
     }
-}
-
-fn row_tops() -> impl Iterator<Item = f64> {
-    (0..).map(|number| TOP + ROW * f64::from(number))
 }
 
 fn bar(row: &Comparison, axis: f64, y: f64) -> Option<String> {

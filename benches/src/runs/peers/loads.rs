@@ -1,9 +1,10 @@
 //! The loads of one kind of request, with their targets.
 
 use super::bodies::Bodies;
+use super::limits::Limit;
 use super::report::{Comparison, Figures};
-use super::stores::{Role, Setup, Store};
-use crate::client::connection::Connection;
+use super::setup::{Layout, Scheme, Setup};
+use super::stores::{Role, Store};
 use crate::client::drive::{Until, Work};
 use crate::client::setup::spread;
 use crate::client::sign::Call;
@@ -38,35 +39,35 @@ pub(super) struct Load {
     request: Request,
     pub(super) size: usize,
     clients: usize,
-    /// Esker's rate over the best peer's: on one node, on three, and on three with replicas.
-    targets: [Option<f64>; 3],
+    /// Esker's rate over the best peer's by HTTP: on one node, on six disks, on three nodes, and on three with replicas.
+    targets: [Option<f64>; 4],
 }
 
 /// In the order of their sizes. GETs come first, while the stores are idle.
 const LOADS: [Load; 12] = {
-    const fn load(request: Request, size: usize, clients: usize, targets: [Option<f64>; 3]) -> Load {
+    const fn load(request: Request, size: usize, clients: usize, targets: [Option<f64>; 4]) -> Load {
         Load { request, size, clients, targets }
     }
     [
-        load(Request::Get, 4 * KIB, 16, [Some(5.0), Some(6.0), None]),
-        load(Request::Put, 4 * KIB, 1, [Some(2.5), Some(2.0), None]),
-        load(Request::Put, 4 * KIB, 16, [Some(6.0), Some(4.0), None]),
-        load(Request::UncachedGet, 64 * KIB, 16, [None; 3]),
-        load(Request::Put, 64 * KIB, 16, [Some(3.0), Some(2.5), None]),
-        load(Request::Get, MIB, 8, [Some(2.0), Some(1.5), None]),
-        load(Request::UncachedGet, MIB, 8, [None; 3]),
-        load(Request::Put, MIB, 8, [Some(1.6), Some(1.2), None]),
-        load(Request::Get, 16 * MIB, 4, [Some(1.6), Some(1.2), None]),
-        load(Request::UncachedGet, 16 * MIB, 4, [None; 3]),
-        load(Request::Put, 16 * MIB, 1, [Some(1.3), Some(1.2), None]),
-        load(Request::Put, 16 * MIB, 4, [Some(1.4), Some(1.2), Some(0.7)]),
+        load(Request::Get, 4 * KIB, 16, [Some(6.0), Some(5.0), Some(10.0), None]),
+        load(Request::Put, 4 * KIB, 1, [Some(2.5), None, Some(2.0), None]),
+        load(Request::Put, 4 * KIB, 16, [Some(6.0), Some(8.0), Some(7.0), None]),
+        load(Request::UncachedGet, 64 * KIB, 16, [None; 4]),
+        load(Request::Put, 64 * KIB, 16, [Some(3.5), Some(3.5), Some(3.0), None]),
+        load(Request::Get, MIB, 8, [Some(2.0), Some(1.6), Some(1.6), None]),
+        load(Request::UncachedGet, MIB, 8, [None; 4]),
+        load(Request::Put, MIB, 8, [Some(2.0), Some(2.0), Some(1.5), None]),
+        load(Request::Get, 16 * MIB, 4, [Some(1.5), Some(1.2), Some(1.2), None]),
+        load(Request::UncachedGet, 16 * MIB, 4, [None; 4]),
+        load(Request::Put, 16 * MIB, 1, [Some(1.3), None, Some(1.2), None]),
+        load(Request::Put, 16 * MIB, 4, [Some(1.5), Some(1.6), Some(1.2), Some(0.7)]),
     ]
 };
 
 /// On spinning disks, in the same order.
 const SPINNING_LOADS: [Load; 5] = {
     const fn load(request: Request, size: usize, clients: usize, target: f64) -> Load {
-        Load { request, size, clients, targets: [Some(target), None, None] }
+        Load { request, size, clients, targets: [Some(target), None, None, None] }
     }
     [
         load(Request::List, 4 * KIB, 4, 10.0),
@@ -93,7 +94,7 @@ impl fmt::Display for Load {
 
 impl Load {
     pub(super) fn of(setup: Setup) -> &'static [Load] {
-        if setup == Setup::Spinning { &SPINNING_LOADS } else { &LOADS }
+        if setup.layout == Layout::Spinning { &SPINNING_LOADS } else { &LOADS }
     }
 
     /// Lets the stores take turns.
@@ -111,6 +112,8 @@ impl Load {
             before.push((store.disk_bytes()?, store.bodies.get()));
         }
         let mut series = vec![Series::default(); stores.len()];
+        let mut limits: Vec<_> =
+            self.limits(setup.layout).iter().map(|limit| (*limit, Series::default())).collect();
         for round in 0..cx.scale.rounds {
             let mut order: Vec<_> = stores.iter().zip(&mut series).collect();
             // So that no store always inherits the machine from the same other one.
@@ -121,6 +124,12 @@ impl Load {
                 let turn = self.turn(cx, store, &bodies).await;
                 series.0.push(turn.map_err(|error| store.failed(&error))?);
             }
+            for (limit, series) in &mut limits {
+                let rate = limit.measure(cx, setup.layout, self.clients)? / self.size as f64;
+                series.0.push(Sample { rate, ..Sample::default() });
+            }
+            // So that the next store does not pay for removing the limits' files.
+            stores[0].flush()?;
         }
         let mut figures = Vec::new();
         for ((store, series), (disk_bytes, sent)) in stores.iter().zip(series).zip(before) {
@@ -133,16 +142,29 @@ impl Load {
                 target: self.target(setup, store.role),
                 memory_bytes: store.memory_peak_bytes()?,
                 disk_per_byte: (self.request == Request::Put).then(|| added_bytes / stored_bytes),
+                uncoded_share: if self.size >= MIB { store.uncoded_share().await? } else { 0.0 },
             });
         }
-        Ok(Comparison { setup, load: self.to_string(), size: self.size, figures })
+        Ok(Comparison { setup, load: self.to_string(), size: self.size, figures, limits })
+    }
+
+    fn limits(&self, layout: Layout) -> &'static [Limit] {
+        match self.request {
+            _ if self.size < MIB || layout == Layout::Spinning => &[],
+            Request::Put => &[Limit::DiskWrite, Limit::Md5, Limit::Upload],
+            Request::Get => &[Limit::Download],
+            Request::UncachedGet => &[Limit::DiskRead, Limit::Download],
+            Request::List | Request::UncachedList => &[],
+        }
     }
 
     fn target(&self, setup: Setup, role: Role) -> Option<f64> {
-        match (role, setup) {
-            (Role::Esker, Setup::OneNode | Setup::Spinning) => self.targets[0],
-            (Role::Esker, Setup::ThreeNodes) => self.targets[1],
-            (Role::Replicas, _) => self.targets[2],
+        match (role, setup.layout) {
+            _ if setup.scheme == Scheme::Https => None,
+            (Role::Esker, Layout::OneNode | Layout::Spinning) => self.targets[0],
+            (Role::Esker, Layout::SixDisks) => self.targets[1],
+            (Role::Esker, Layout::ThreeNodes) => self.targets[2],
+            (Role::Replicas, _) => self.targets[3],
             (Role::Baseline | Role::Peer, _) => None,
         }
     }
@@ -165,7 +187,7 @@ impl Load {
         let get = |number| Call::get(read_path(number));
         store.subject(Work::new(&get)).run(self.clients, each_once).await?;
         if matches!(self.request, Request::List | Request::UncachedList) {
-            let page = Connection::open(store.processes[0].s3()).await?.call(&first_page(), &[200]).await?;
+            let page = store.call(&store.processes[0], &first_page(), &[200]).await?;
             let (keys, expected) = (page.elements("Key").len() as u64, self.objects(cx).min(PAGE_KEYS));
             if keys != expected {
                 return Err(RunError::Wrong(format!("a list has {keys} keys instead of {expected}")));

@@ -3,10 +3,12 @@
 mod bodies;
 mod chart;
 mod isolation;
+mod limits;
 mod loads;
 mod mixed;
 mod others;
 mod report;
+mod setup;
 mod spinning;
 mod start;
 mod stores;
@@ -17,7 +19,7 @@ pub use report::Report;
 use super::context::{Context, RunError};
 use loads::Load;
 use others::Peer;
-use stores::Setup;
+use setup::{Layout, Setup};
 
 /// Whether there is a store to compare with.
 pub fn is_any_installed() -> bool {
@@ -42,10 +44,11 @@ pub async fn compare(
         peers.extend(version.is_some().then_some(peer));
         report.versions.push((peer.name(), version));
     }
-    for setup in
-        Setup::ALL.into_iter().filter(|setup| *setup != Setup::Spinning || disks == Disks::AlsoSpinning)
+    for setup in Setup::ALL
+        .into_iter()
+        .filter(|setup| setup.layout != Layout::Spinning || disks == Disks::AlsoSpinning)
     {
-        let name = |load: &Load| format!("{}: {load}", setup.name());
+        let name = |load: &Load| format!("{setup}: {load}");
         let loads: Vec<&Load> = Load::of(setup).iter().filter(|load| chosen(&name(load))).collect();
         // Loads of one size share their stores, which take long to start.
         for loads in loads.chunk_by(|one, other| one.size == other.size) {
@@ -57,7 +60,7 @@ pub async fn compare(
         }
     }
     if chosen("mixed") {
-        for store in stores::start(cx, Setup::ThreeNodes, 0, &peers).await? {
+        for store in stores::start(cx, Setup::http(Layout::ThreeNodes), 0, &peers).await? {
             progress(&format!("mixed: {}", store.name));
             report.mixed.push(mixed::measure(cx, &store).await.map_err(|error| store.failed(&error))?);
         }

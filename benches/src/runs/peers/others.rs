@@ -1,6 +1,7 @@
 //! How the other stores are started: with their default settings, but without update checks and telemetry.
 
 use super::isolation::HOST;
+use super::setup::Certificate;
 use crate::client::sign::{ACCESS_KEY, REGION, SECRET_KEY};
 use crate::process::Process;
 use crate::runs::context::{Context, RunError, output};
@@ -10,6 +11,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU16, Ordering};
+
+/// The only drive of a MinIO node, in its directory.
+pub(super) const DRIVE: &str = "drive";
 
 /// Another store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,16 +73,17 @@ pub(super) fn address() -> SocketAddr {
 }
 
 /// Nodes with one drive each. Three of them code objects at 2+1.
-pub(super) fn minio(cx: &Context, nodes: usize) -> Result<Vec<Process>, RunError> {
+pub(super) fn minio(cx: &Context, nodes: usize, tls: Option<&Certificate>) -> Result<Vec<Process>, RunError> {
     let places = (0..nodes).map(|_| Ok((address(), std::path::absolute(cx.directory()?)?)));
     let places = places.collect::<Result<Vec<_>, RunError>>()?;
+    let scheme = if tls.is_some() { "https" } else { "http" };
     let drive = |(address, dir): &(SocketAddr, PathBuf)| match nodes {
-        1 => "drive".to_owned(),
-        _ => format!("http://{address}{}/drive", dir.display()),
+        1 => DRIVE.to_owned(),
+        _ => format!("{scheme}://{address}{}/{DRIVE}", dir.display()),
     };
     let mut processes = Vec::new();
     for (address, dir) in &places {
-        let mut server = minio_server(dir, *address);
+        let mut server = minio_server(dir, *address, tls);
         server.args(places.iter().map(drive));
         processes.push(Process::spawn(server, dir.clone(), *address)?);
     }
@@ -86,16 +91,23 @@ pub(super) fn minio(cx: &Context, nodes: usize) -> Result<Vec<Process>, RunError
 }
 
 /// One node with these drives, two of them for parity.
-pub(super) fn minio_on_disks(cx: &Context, drives: &[PathBuf]) -> Result<Process, RunError> {
+pub(super) fn minio_on_disks(
+    cx: &Context,
+    drives: &[PathBuf],
+    tls: Option<&Certificate>,
+) -> Result<Process, RunError> {
     let (address, dir) = (address(), std::path::absolute(cx.directory()?)?);
-    let mut server = minio_server(&dir, address);
+    let mut server = minio_server(&dir, address, tls);
     server.args(drives).env("MINIO_STORAGE_CLASS_STANDARD", "EC:2");
     Ok(Process::spawn(server, dir, address)?)
 }
 
-fn minio_server(dir: &Path, address: SocketAddr) -> Command {
+fn minio_server(dir: &Path, address: SocketAddr, tls: Option<&Certificate>) -> Command {
     let mut server = command("minio", dir);
     server.args(["server", "--address", &address.to_string()]);
+    if let Some(tls) = tls {
+        server.arg("--certs-dir").arg(&tls.dir);
+    }
     server.envs([("MINIO_ROOT_USER", ACCESS_KEY), ("MINIO_ROOT_PASSWORD", SECRET_KEY)]);
     server.envs([("MINIO_UPDATE", "off"), ("MINIO_CALLHOME_ENABLE", "off"), ("MINIO_BROWSER", "off")]);
     // Otherwise it refuses drives on the root file system.

@@ -1,8 +1,10 @@
 //! What a comparison measured, as Markdown.
 
+use super::limits::Limit;
 use super::mixed::{Mixed, RATE};
+use super::setup::{Layout, Setup};
 use super::spinning;
-use super::stores::{Role, Setup};
+use super::stores::Role;
 use crate::row::grouped;
 use crate::sample::{Series, millis};
 
@@ -28,6 +30,8 @@ pub(super) struct Comparison {
     pub(super) size: usize,
     /// Esker's come first.
     pub(super) figures: Vec<Figures>,
+    /// The rates that the machine allowed in the same rounds; empty for small objects.
+    pub(super) limits: Vec<(Limit, Series)>,
 }
 
 /// One store under one load.
@@ -40,6 +44,8 @@ pub(super) struct Figures {
     pub(super) memory_bytes: u64,
     /// The space that a stored byte took.
     pub(super) disk_per_byte: Option<f64>,
+    /// The share of its uploads that was replicated although the layout has a code.
+    pub(super) uncoded_share: f64,
 }
 
 impl Comparison {
@@ -51,6 +57,11 @@ impl Comparison {
 
     fn rate(&self, of: &Figures) -> String {
         match self.size as f64 / MIB {
+            mebibytes if of.uncoded_share >= 0.01 => format!(
+                "{} MiB/s ({:.0} % uncoded)",
+                grouped(of.series.rate() * mebibytes),
+                100.0 * of.uncoded_share
+            ),
             mebibytes if mebibytes >= 1.0 => format!("{} MiB/s", grouped(of.series.rate() * mebibytes)),
             _ if of.series.rate() < 10.0 => format!("{:.2}/s", of.series.rate()),
             _ => format!("{}/s", grouped(of.series.rate())),
@@ -65,12 +76,35 @@ impl Comparison {
         format!("{}, {bold}{lead:.2} ×{bold}{target}", self.rate(of))
     }
 
+    /// Esker's share of the lowest limit, and all limits.
+    fn share(&self) -> Option<String> {
+        let esker = &self.figures.first()?.series;
+        let shares = self.limits.iter().map(|(_, series)| esker.ratio(series, |sample| sample.rate));
+        let text = |(limit, series): &(Limit, Series)| {
+            format!("{} {}", limit.name(), grouped(series.rate() * self.size as f64 / MIB))
+        };
+        let limits: Vec<String> = self.limits.iter().map(text).collect();
+        Some(format!("{:.0} % ({})", 100.0 * shares.max_by(f64::total_cmp)?, limits.join("; ")))
+    }
+
+    /// Esker's rate, processor time and p99 over the baseline's.
+    fn change(&self) -> Option<Vec<String>> {
+        let esker = &self.figures.first()?.series;
+        let baseline = &self.figures.iter().find(|of| of.role == Role::Baseline)?.series;
+        Some(vec![
+            format!("{}: {}", self.setup, self.load),
+            format!("{:.2} ×", esker.ratio(baseline, |sample| sample.rate)),
+            format!("{:.2} ×", esker.ratio(baseline, |sample| millis(sample.cpu))),
+            format!("{:.2} ×", esker.ratio(baseline, |sample| millis(sample.p99))),
+        ])
+    }
+
     fn costs(&self, of: &Figures) -> Vec<String> {
         vec![
-            format!("{}: {}", self.setup.name(), self.load),
+            format!("{}: {}", self.setup, self.load),
             of.store.to_owned(),
             format!("{:.1}", of.series.median(|sample| millis(sample.p99))),
-            format!("{:.2}", of.series.cpu_millis()),
+            format!("{:.3}", of.series.cpu_millis()),
             grouped(of.memory_bytes as f64 / MIB),
             of.disk_per_byte.map(|share| format!("{share:.2}")).unwrap_or_default(),
         ]
@@ -89,20 +123,14 @@ impl Report {
             Some(version) => format!("{name} `{version}`"),
             None => format!("{name} is not installed"),
         };
-        let versions = self.versions.iter().map(version).collect::<Vec<_>>().join(", ")
-            + ". Only MinIO runs on three nodes.\n";
-        let [one_node, three_nodes, spinning] = Setup::ALL.map(|setup| self.rates(setup));
-        let caveat = if spinning.is_empty() { String::new() } else { spinning::caveat() };
-        let sections = [
-            versions,
-            one_node,
-            three_nodes,
-            spinning,
-            caveat,
-            self.tails(),
-            self.start.clone(),
-            self.costs(),
-        ];
+        let versions = self.versions.iter().map(version).collect::<Vec<_>>().join(", ") + ".\n";
+        let is_spinning = self.comparisons.iter().any(|found| found.setup.layout == Layout::Spinning);
+        let changes = self.comparisons.iter().filter_map(Comparison::change).collect();
+        let mut sections = vec![versions];
+        sections.extend(Setup::ALL.map(|setup| self.rates(setup)));
+        sections.extend(is_spinning.then(spinning::caveat));
+        sections.push(table(&["Esker ÷ baseline", "rate", "CPU per request", "p99"], changes));
+        sections.extend([self.tails(), self.start.clone(), self.costs()]);
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
@@ -116,15 +144,22 @@ impl Report {
         let comparisons = self.of(setup);
         let widest = comparisons.iter().map(|found| &found.figures).max_by_key(|figures| figures.len());
         let stores: Vec<&str> = widest.into_iter().flatten().map(|figures| figures.store).collect();
+        let has_limits = comparisons.iter().any(|found| !found.limits.is_empty());
+        let limits = has_limits.then_some("Esker's share of the lowest limit (MiB/s)");
         let row = |found: &Comparison| {
             let cell =
                 |store: &&str| found.figures.iter().find(|of| of.store == *store).map(|of| found.cell(of));
             [found.load.clone()]
                 .into_iter()
                 .chain(stores.iter().map(|store| cell(store).unwrap_or_default()))
+                .chain(has_limits.then(|| found.share().unwrap_or_default()))
                 .collect()
         };
-        table(&[&[setup.name()], &stores[..]].concat(), comparisons.into_iter().map(row).collect())
+        let name = setup.to_string();
+        table(
+            &[&[name.as_str()], &stores[..], limits.as_slice()].concat(),
+            comparisons.into_iter().map(row).collect(),
+        )
     }
 
     fn costs(&self) -> String {
@@ -176,15 +211,20 @@ pub(super) mod tests {
     pub(in crate::runs::peers) fn report() -> Report {
         let figures = |store, role, rate, target| {
             let series = Series(vec![Sample { rate, ..Sample::default() }]);
-            Figures { store, role, series, target, memory_bytes: 0, disk_per_byte: None }
+            Figures { store, role, series, target, memory_bytes: 0, disk_per_byte: None, uncoded_share: 0.0 }
         };
         let figures = vec![
             figures("Esker", Role::Esker, 30.0, Some(1.5)),
             figures("MinIO", Role::Peer, 10.0, None),
             figures("Garage", Role::Peer, 40.0, None),
         ];
-        let comparison =
-            Comparison { setup: Setup::OneNode, load: "PUT 2 MiB".to_owned(), size: 2 << 20, figures };
+        let comparison = Comparison {
+            setup: Setup::http(Layout::OneNode),
+            load: "PUT 2 MiB".to_owned(),
+            size: 2 << 20,
+            figures,
+            limits: Vec::new(),
+        };
         Report {
             versions: vec![("SeaweedFS", None)],
             comparisons: vec![comparison],
@@ -194,10 +234,21 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn esker_is_compared_with_the_lowest_limit_and_with_its_baseline() {
+        let mut report = report();
+        let series = |rate| Series(vec![Sample { rate, ..Sample::default() }]);
+        report.comparisons[0].limits = vec![(Limit::DiskWrite, series(100.0)), (Limit::Md5, series(50.0))];
+        report.comparisons[0].figures[1].role = Role::Baseline;
+        let text = report.markdown();
+        assert!(text.contains("| 80 MiB/s | 60 % (disk 200; MD5 100) |\n"), "{text}");
+        assert!(text.contains("| one node: PUT 2 MiB | 3.00 × |"), "{text}");
+    }
+
+    #[test]
     fn esker_is_compared_with_the_best_peer_and_a_lost_row_is_marked() {
         let text = report().markdown();
         assert!(
-            text.starts_with("SeaweedFS is not installed. Only MinIO runs on three nodes.\n\n| one node | Esker | MinIO | Garage |\n"),
+            text.starts_with("SeaweedFS is not installed.\n\n| one node | Esker | MinIO | Garage |\n"),
             "{text}"
         );
         assert!(

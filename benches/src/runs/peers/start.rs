@@ -20,7 +20,7 @@ pub(super) async fn measure(cx: &Context) -> Result<String, RunError> {
     // A turn is short, and the first also loads the programs.
     for _ in 0..cx.scale.rounds * 3 {
         own.push(millis_until_listed(2, || temporary(cx)).await?);
-        minio.push(millis_until_listed(0, || Ok(others::minio(cx, 1)?.remove(0))).await?);
+        minio.push(millis_until_listed(0, || Ok(others::minio(cx, 1, None)?.remove(0))).await?);
     }
     let ratio = median(own.iter().zip(&minio).map(|(own, minio)| own / minio).collect());
     let (own, minio, bold) = (median(own), median(minio), if ratio > TARGET { "**" } else { "" });

@@ -1,17 +1,19 @@
 //! The stores that take turns, each with a bucket, and what they occupy.
 
 use super::others::{self, Peer, Sockets};
+use super::setup::{Certificate, Layout, Scheme, Setup};
 use super::spinning::SpinningDisks;
-use crate::client::connection::Connection;
+use crate::client::connection::{CallError, Connection, Reply};
 use crate::client::drive::{Until, Work};
-use crate::client::setup::{enable_versioning, make_bucket};
+use crate::client::setup::enable_versioning;
 use crate::client::sign::{Call, Payload};
 use crate::process::Process;
 use crate::runs::compare::Subject;
 use crate::runs::context::{Context, RunError, output};
-use crate::runs::erasure::{self, CODED, REPLICATED};
-use crate::runs::watch::{becomes_idle, occupied_bytes, until};
+use crate::runs::erasure::{CODED, CODED_ON_ARRIVAL, FALLEN_BACK, REPLICATED};
+use crate::runs::watch::{becomes_idle, metric, occupied_bytes, until};
 use esker_env::{Disk as _, EntryKind, OsDisk};
+use esker_tls::ClientTls;
 use esker_types::Code;
 use http::Method;
 use rustix::fs::{Advice, Mode, OFlags};
@@ -24,28 +26,6 @@ use std::time::Duration;
 /// A store has settled once it is nearly idle for so long. Some never are, so the wait is bounded.
 const SETTLE_STEP: Duration = Duration::from_millis(100);
 const SETTLE_STEPS_MAX: u32 = 20;
-
-/// The nodes and disks of each store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Setup {
-    OneNode,
-    /// At 2+1, beside MinIO only.
-    ThreeNodes,
-    /// One node on emulated spinning disks, beside MinIO only.
-    Spinning,
-}
-
-impl Setup {
-    pub(super) const ALL: [Setup; 3] = [Setup::OneNode, Setup::ThreeNodes, Setup::Spinning];
-
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Setup::OneNode => "one node",
-            Setup::ThreeNodes => "three nodes",
-            Setup::Spinning => "spinning disks",
-        }
-    }
-}
 
 /// Why a store is in the comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,9 +48,25 @@ pub(super) struct Store {
     pub(super) bodies: Cell<u64>,
     /// Whether it has the objects that GETs read.
     pub(super) is_filled: Cell<bool>,
+    /// Whom its clients trust; none for plain HTTP.
+    tls: Option<ClientTls>,
     _sockets: Sockets,
-    /// Its directories on spinning disks, which are unmounted after the processes have ended.
-    spinning: Option<(Vec<PathBuf>, Rc<SpinningDisks>)>,
+    /// Dropped after the processes have ended.
+    drives: Drives,
+}
+
+/// The directories of a node with several disks, which are removed with this.
+#[derive(Debug, Default)]
+struct Drives {
+    dirs: Vec<PathBuf>,
+    _mounts: Option<Rc<SpinningDisks>>,
+}
+
+impl Drop for Drives {
+    fn drop(&mut self) {
+        // What stays is removed with the scratch directory.
+        self.dirs.iter().for_each(|dir| drop(OsDisk.remove_dir_all(dir)));
+    }
 }
 
 /// Starts the stores for objects of a size.
@@ -80,22 +76,72 @@ pub(super) async fn start(
     size: usize,
     peers: &[Peer],
 ) -> Result<Vec<Store>, RunError> {
-    if setup == Setup::Spinning {
-        return start_spinning(cx, peers).await;
-    }
-    let mut stores = vec![Store::new("Esker", Role::Esker, esker(cx, setup, CODED).await?)];
-    if setup == Setup::ThreeNodes && size as u64 >= Code::BLOB_BYTES_MIN {
-        stores.push(Store::new("Esker, replicas", Role::Replicas, esker(cx, setup, REPLICATED).await?));
-    }
+    let launcher = Launcher {
+        layout: setup.layout,
+        tls: (setup.scheme == Scheme::Https).then(|| Certificate::create(cx)).transpose()?,
+        spinning: (setup.layout == Layout::Spinning)
+            .then(|| SpinningDisks::create(cx).map(Rc::new))
+            .transpose()?,
+    };
+    let mut stores = vec![launcher.esker(cx, "Esker", Role::Esker).await?];
     if let Some(baseline) = cx.of_baseline() {
-        stores.push(Store::new("baseline", Role::Baseline, esker(&baseline, setup, CODED).await?));
+        stores.push(launcher.esker(&baseline, "baseline", Role::Baseline).await?);
+    } else if setup == Setup::http(Layout::ThreeNodes) && size as u64 >= Code::BLOB_BYTES_MIN {
+        stores.push(launcher.esker(cx, "Esker, replicas", Role::Replicas).await?);
     }
-    for &peer in peers {
-        let mut store = Store::new(peer.name(), Role::Peer, Vec::new());
-        store.processes = match (peer, setup) {
-            (Peer::Minio, Setup::OneNode) => others::minio(cx, 1)?,
-            (Peer::Minio, Setup::ThreeNodes) => others::minio(cx, 3)?,
-            (_, Setup::ThreeNodes | Setup::Spinning) => continue,
+    for &peer in peers.iter().filter(|peer| **peer == Peer::Minio || setup == Setup::http(Layout::OneNode)) {
+        stores.push(launcher.peer(cx, peer).await?);
+    }
+    if let Some(disks) = &launcher.spinning {
+        stores.iter().flat_map(|store| &store.processes).try_for_each(|process| disks.throttle(process))?;
+    }
+    Ok(stores)
+}
+
+/// Starts the stores of one setup.
+struct Launcher {
+    layout: Layout,
+    tls: Option<Certificate>,
+    spinning: Option<Rc<SpinningDisks>>,
+}
+
+impl Launcher {
+    /// A store that has no processes yet.
+    fn store(&self, cx: &Context, name: &'static str, role: Role) -> Result<Store, RunError> {
+        let directory = |_| Ok(std::path::absolute(cx.directory()?)?);
+        let dirs = match (&self.spinning, self.layout) {
+            (Some(disks), _) => disks.directories(name)?,
+            (None, Layout::SixDisks) => (0..6).map(directory).collect::<Result<_, RunError>>()?,
+            (None, _) => Vec::new(),
+        };
+        let drives = Drives { dirs, _mounts: self.spinning.clone() };
+        let tls = self.tls.as_ref().map(|tls| tls.trust.clone());
+        let (processes, bodies, is_filled, _sockets) = Default::default();
+        Ok(Store { name, role, processes, bodies, is_filled, tls, _sockets, drives })
+    }
+
+    async fn esker(&self, cx: &Context, name: &'static str, role: Role) -> Result<Store, RunError> {
+        let mut store = self.store(cx, name, role)?;
+        let flags: Vec<&str> =
+            self.tls.iter().flat_map(|tls| ["--tls-cert", &tls.chain, "--tls-key", &tls.key]).collect();
+        let code = if role == Role::Replicas { REPLICATED } else { CODED };
+        store.processes = match self.layout {
+            Layout::OneNode => vec![cx.esker_with(cx.directory()?, &flags)?],
+            Layout::SixDisks => vec![cx.esker_on_disks(&store.drives.dirs, 0, &flags)?],
+            Layout::Spinning => vec![cx.esker_on_disks(&store.drives.dirs, 3, &flags)?],
+            Layout::ThreeNodes => cx.cluster(3, &[code, &flags].concat())?,
+        };
+        store.await_service(None).await?;
+        store.await_coding(self.layout).await?;
+        Ok(store)
+    }
+
+    async fn peer(&self, cx: &Context, peer: Peer) -> Result<Store, RunError> {
+        let (mut store, tls) = (self.store(cx, peer.name(), Role::Peer)?, self.tls.as_ref());
+        store.processes = match (peer, self.layout) {
+            (Peer::Minio, Layout::OneNode) => others::minio(cx, 1, tls)?,
+            (Peer::Minio, Layout::ThreeNodes) => others::minio(cx, 3, tls)?,
+            (Peer::Minio, _) => vec![others::minio_on_disks(cx, &store.drives.dirs, tls)?],
             (Peer::Garage, _) => vec![others::garage(cx).await?],
             (Peer::Seaweedfs, _) => {
                 let process;
@@ -103,56 +149,32 @@ pub(super) async fn start(
                 vec![process]
             }
         };
-        store.await_service(peer).await?;
-        stores.push(store);
+        store.await_service(Some(peer)).await?;
+        store.await_coding(self.layout).await?;
+        Ok(store)
     }
-    Ok(stores)
-}
-
-async fn start_spinning(cx: &Context, peers: &[Peer]) -> Result<Vec<Store>, RunError> {
-    let disks = Rc::new(SpinningDisks::create(cx)?);
-    let dirs = disks.directories("esker")?;
-    let esker = erasure::Store(vec![cx.esker_on_disks(&dirs)?]);
-    make_bucket(esker.0[0].s3(), "bench").await?;
-    esker.await_coding().await?;
-    let mut stores =
-        vec![Store { spinning: Some((dirs, disks.clone())), ..Store::new("Esker", Role::Esker, esker.0) }];
-    if peers.contains(&Peer::Minio) {
-        let dirs = disks.directories("minio")?;
-        let minio = Store::new(Peer::Minio.name(), Role::Peer, vec![others::minio_on_disks(cx, &dirs)?]);
-        minio.await_service(Peer::Minio).await?;
-        stores.push(Store { spinning: Some((dirs, disks.clone())), ..minio });
-    }
-    stores.iter().flat_map(|store| &store.processes).try_for_each(|process| disks.throttle(process))?;
-    Ok(stores)
-}
-
-async fn esker(cx: &Context, setup: Setup, flags: &[&str]) -> Result<Vec<Process>, RunError> {
-    if setup == Setup::ThreeNodes {
-        return Ok(erasure::Store::new(cx, flags).await?.0);
-    }
-    let node = cx.esker()?;
-    make_bucket(node.s3(), "bench").await?;
-    Ok(vec![node])
 }
 
 impl Store {
-    fn new(name: &'static str, role: Role, processes: Vec<Process>) -> Store {
-        let (bodies, is_filled, _sockets) = Default::default();
-        Store { name, role, processes, bodies, is_filled, _sockets, spinning: None }
+    pub(super) async fn call(
+        &self,
+        node: &Process,
+        call: &Call,
+        expected: &[u16],
+    ) -> Result<Reply, CallError> {
+        Connection::open_with(node.s3(), self.tls.as_ref()).await?.call(call, expected).await
     }
 
     /// Creates the bucket, and waits until every node stores objects in it.
-    async fn await_service(&self, peer: Peer) -> Result<(), RunError> {
+    async fn await_service(&self, peer: Option<Peer>) -> Result<(), RunError> {
         let succeeds = async |call: &Call, expected: &[u16]| {
-            let Ok(mut connection) = Connection::open(self.processes[0].s3()).await else { return Ok(false) };
-            Ok(connection.call(call, expected).await.is_ok())
+            Ok(self.call(&self.processes[0], call, expected).await.is_ok())
         };
         let what = format!("{} to serve requests", self.name);
         let create = Call::new(Method::PUT, "/bench");
         until(&what, async || succeeds(&create, &[200, 409]).await).await?;
         // Garage has no versions.
-        if peer != Peer::Garage {
+        if peer != Some(Peer::Garage) {
             let enable = enable_versioning("bench");
             until(&what, async || succeeds(&enable, &[200]).await).await?;
         }
@@ -161,6 +183,46 @@ impl Store {
         let probe = |number| Call::put(format!("/bench/probe-{number}"), &body);
         let burst = async || Ok(self.subject(Work::new(&probe)).run(16, Until::Requests(256)).await.is_ok());
         until(&what, burst).await.map(drop)
+    }
+
+    /// Waits until every node codes uploads as the layout says. Both Esker and MinIO serve before all disks have answered.
+    async fn await_coding(&self, layout: Layout) -> Result<(), RunError> {
+        let ((data, parity), body) = (layout.shards(), Payload::of_size(1 << 20));
+        if parity == 0 || self.role == Role::Replicas {
+            return Ok(());
+        }
+        for node in &self.processes {
+            let codes = async || {
+                let path = format!("bench/coded-{}", self.next_body());
+                self.call(node, &Call::put(format!("/{path}"), &body), &[200, 503]).await?;
+                Ok(match self.role {
+                    Role::Peer => {
+                        self.minio_shards(&path, body.len() as f64 / f64::from(data))
+                            == (data + parity) as usize
+                    }
+                    _ => metric(node, CODED_ON_ARRIVAL).await? > 0.0,
+                })
+            };
+            until(&format!("{} to code uploads at {data}+{parity}", self.name), codes).await?;
+        }
+        Ok(())
+    }
+
+    /// How many of MinIO's drives hold a shard of this size. The margin is for its metadata.
+    fn minio_shards(&self, path: &str, bytes: f64) -> usize {
+        let drives = self.dirs().into_iter().flat_map(|dir| [dir.to_owned(), dir.join(others::DRIVE)]);
+        let sizes = drives.filter_map(|drive| occupied_bytes(&[&drive.join(path)]).ok());
+        sizes.filter(|size| (bytes..bytes * 1.25).contains(size)).count()
+    }
+
+    /// The share of all uploads so far that Esker should have coded, but replicated. It does so when it is overloaded.
+    pub(super) async fn uncoded_share(&self) -> Result<f64, RunError> {
+        let (mut coded, mut uncoded) = (0.0, 0.0);
+        for node in self.processes.iter().filter(|_| self.role != Role::Peer) {
+            coded += metric(node, CODED_ON_ARRIVAL).await?;
+            uncoded += metric(node, FALLEN_BACK).await?;
+        }
+        Ok(uncoded / f64::max(coded + uncoded, 1.0))
     }
 
     /// Names this store in an error.
@@ -174,12 +236,12 @@ impl Store {
     }
 
     pub(super) fn subject<'a>(&'a self, work: Work<'a>) -> Subject<'a> {
-        Subject { processes: self.processes.iter().collect(), work }
+        Subject { processes: self.processes.iter().collect(), work: Work { tls: self.tls.as_ref(), ..work } }
     }
 
     fn dirs(&self) -> Vec<&Path> {
-        let spinning = self.spinning.iter().flat_map(|(dirs, _)| dirs).map(PathBuf::as_path);
-        self.processes.iter().filter_map(Process::dir).chain(spinning).collect()
+        let drives = self.drives.dirs.iter().map(PathBuf::as_path);
+        self.processes.iter().filter_map(Process::dir).chain(drives).collect()
     }
 
     /// Lets it finish what it has put off, which would otherwise slow down the next store's turn.
@@ -189,7 +251,7 @@ impl Store {
         self.flush()
     }
 
-    fn flush(&self) -> Result<(), RunError> {
+    pub(super) fn flush(&self) -> Result<(), RunError> {
         output(Command::new("sync").arg("--file-system").args(self.dirs())).map(drop)
     }
 
