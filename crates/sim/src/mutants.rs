@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 use clap::ValueEnum;
 use esker_index::command::{
-    ChangeReader, CommandBody, DataCommand, ErasureCommand, FeedCommand, Guard, JobCommand, ObjectCommand,
-    ReaderChange, UndoCommand,
+    ChangeReader, CommandBody, DataCommand, ErasureCommand, FeedCommand, Guard, IdentityCommand, JobCommand,
+    ObjectCommand, ReaderChange, UndoCommand,
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, Outcome, Refusal};
@@ -77,6 +77,8 @@ pub enum Mutant {
     SkipRecheck,
     /// Views pass a Deny of the plain action.
     LenientViews,
+    /// Removals of users and keys are not recorded, so a start with a file brings them back.
+    ReviveRevoked,
 }
 
 impl Mutant {
@@ -317,6 +319,9 @@ impl MetadataDelegate for Forgetful {
             }
             (Mutant::ForgetLocks, CommandBody::Object(ObjectCommand::PutObject(put))) => {
                 put.attachments.lock = VersionLock::default();
+            }
+            (Mutant::ReviveRevoked, CommandBody::Identity(IdentityCommand::ChangeIdentities(command))) => {
+                command.changes.retain(|(row, _)| !row.starts_with("revocations/"));
             }
             (Mutant::SkipUndoKeys, CommandBody::Undo(UndoCommand::UndoBatch(batch))) => {
                 batch.undo.keys.pop();

@@ -202,6 +202,11 @@ fn views_that_pass_a_deny_are_found() {
     found("lenient-views", "0..200", "route: View");
 }
 
+#[test]
+fn starts_that_revive_a_revoked_user_or_key_are_found() {
+    found("revive-revoked", "210..410", "a start has brought back");
+}
+
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
 #[test]
 fn a_sweep_that_misses_a_feature_fails() {

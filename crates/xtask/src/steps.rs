@@ -251,8 +251,9 @@ fn documentation(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
 /// Simulated clusters in which things fail. The seeds are fixed, so that neither result nor time depends on chance.
 fn simulation(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let (seeds, coverage) = match context.length {
-        // One round of all features, a seed with the events of coding that the round misses, and one that upgrades further groups.
-        Length::Short => ("0..14,35..36,206..207".to_owned(), "common"),
+        // One round of all features, a seed with the events of coding that the round misses, one that upgrades further groups,
+        // and one with starts that apply a file.
+        Length::Short => ("0..14,35..36,206..207,219..220".to_owned(), "common"),
         Length::Long => (format!("{:?}", part.seeds(5000)), "all"),
     };
     let mut simulator = Command::new(context.build()?.program("esker-sim")?);

@@ -6,6 +6,7 @@
 use super::wait;
 use crate::clients::Session;
 use crate::clients::s3::S3Client;
+use crate::mutants::Mutant;
 use crate::world::gateway::Gateway;
 use esker_access::EntityKind;
 use esker_client::{Request, Transport};
@@ -105,6 +106,8 @@ impl Declared for File<'_> {
             if !not_to_create.contains(&format!("key/{name}")) {
                 let pair = format!("AccessKeyId={name}&SecretAccessKey=simulated");
                 self.send(claim, format!("Action=ImportAccessKey&UserName={name}&{pair}")).await?;
+            } else if directory.access_key(&name).is_none() {
+                self.s3.host.oracle.saw("revoked key left out");
             }
         }
         Ok(is_partial)
@@ -139,14 +142,10 @@ async fn restart(s3: &S3Client, session: &Session, node: String) {
         match outcome {
             Some(Outcome::Applied | Outcome::Partial) => {
                 host.oracle.saw("file applied");
-                if identities
-                    .latest()
-                    .ever_existing(file.names())
-                    .iter()
-                    .filter(|it| it.starts_with("user/"))
-                    .count()
-                    < users_of(number).count()
-                {
+                let known = identities.latest().ever_existing(file.names());
+                let lacks_users = users_of(number).any(|name| !known.contains(&format!("user/{name}")));
+                // The mutant's missing record would end the run here, before anything is revived.
+                if lacks_users && host.plan.mutant != Some(Mutant::ReviveRevoked) {
                     host.oracle.wrong(format!("{start:?} has ended without all its users"));
                 }
             }

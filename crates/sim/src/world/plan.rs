@@ -131,7 +131,9 @@ impl Features {
             splits: is_sound && card("splits") < 4,
             namesakes: has_tenants && card("namesakes") < 7,
             revocations: has_tenants && card("revocations") < 8,
-            starts: is_sound && seed >= crate::scenarios::starts::FIRST_SEED && card("starts") < 3,
+            starts: mutant.is_none_or(|mutant| mutant == Mutant::ReviveRevoked)
+                && seed >= crate::scenarios::starts::FIRST_SEED
+                && card("starts") < 3,
             clock_jumps: mutant.is_none_or(|mutant| mutant == Mutant::TrustClocks) && card("clocks") < 4,
             last_jump: is_sound && card("clocks") < 4,
             small_disks: is_sound && card("capacity") < 2,
@@ -164,6 +166,7 @@ impl Features {
             Mutant::SkipEncryption => features.key_percent.is_some(),
             Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
             Mutant::SkipReaders => features.feed,
+            Mutant::ReviveRevoked => features.starts,
             Mutant::TrustClocks => features.clock_jumps,
             // A revocation would show only that it skips the second decision, too.
             Mutant::FollowName => features.namesakes && !features.revocations,
