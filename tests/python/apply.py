@@ -57,6 +57,9 @@ def mistakes():
         ("policy.file = 'none.json'", "no such file"),
         ("[users.u]\npolicies = ['readonly']", "did you mean read-only?"),
         ("[users.u]\naccess.god = 'read-only'", "did you mean good?"),
+        ("[users.u]\naccess = { good = false }", "omit this bucket"),
+        ("[groups.g]\naccess.good = true", 'write "read-only"'),
+        ("[users.u]\nkeys.key.secret = true", "to keep a stored one, omit"),
         ("[users.U]\n[users.u]", "used twice"),
         ("[users.u]\nkeys.key.secret.env = 'UNSET'", "set the variable UNSET"),
         (f"[users.u]\nkeys.key.secret = '{SECRET}'", "keep secrets out"),
@@ -68,6 +71,24 @@ def mistakes():
     assert "pass --yes" in apply("[buckets.good]", "", code=2)
     assert "declares nothing" in apply("", "--yes --prune", code=2)
     assert export() == before
+
+
+def warnings():
+    def dated(year):
+        rules = f"[{{ expire_date = 2001-01-01, enabled = false }}, {{ expire_date = {year}-01-01 }}]"
+        keys = "".join(f"users.dated.keys.key{it} = {{ secret.env = 'S', expires = {year}-01-01 }}\n" for it in range(5))
+        return f"buckets.dated.lifecycle = {rules}\n{keys}"
+
+    assert "warning" not in apply(dated(2201), "--check", code=1)
+    printed = apply(dated(2001))
+    assert "store.toml:1: buckets.dated.lifecycle.2.expire_date: this is in the past" in printed, printed
+    assert printed.count("the key does not work") == 3 and "and 2 more like these" in printed, printed
+    assert len(json.loads(esker("apply store.toml --check --json")[0])["warnings"]) == 6
+    # As in an export, each key has a variable of its own.
+    printed = apply("".join(f"users.dated.keys.key{it}.secret.env = 'UNSET{it}'\n" for it in range(5)))
+    assert printed.count("set the variable") == 3 and "5 secrets not compared" in printed, printed
+    denials = "".join(f"policies.p{it}.document = {policy('Deny', 's3:GetObject', f'b-{it}/*')}\n" for it in range(5))
+    assert apply(denials, "--check", code=1).count("the Deny of") == 3
 
 
 def answer(reply, meanwhile=lambda: None):

@@ -20,7 +20,7 @@ fn an_export_of_every_setting_rebuilds_the_store_and_a_second_apply_commits_noth
 
 #[test]
 fn the_manuals_examples_work_and_mistakes_change_nothing() {
-    passes(&["mistakes", "manual", "edits"]);
+    passes(&["mistakes", "manual", "edits", "warnings"]);
 }
 
 #[test]

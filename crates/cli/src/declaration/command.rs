@@ -3,7 +3,7 @@
 use super::execute::Executor;
 use super::plan::{Mode, Plan, Step};
 use super::tree::{entries, is_empty};
-use super::{Declaration, FILE_BYTES_MAX, read, render};
+use super::{Declaration, FILE_BYTES_MAX, read, render, warnings};
 use crate::context::Context;
 use crate::format::counted;
 use crate::{Error, Format, Report, terminal};
@@ -93,11 +93,11 @@ pub(crate) async fn run_apply(cx: &Context, given: Apply) -> Result<Report, Erro
     }
     let (client, mode) = (patient(cx), if given.prune { Mode::Prune } else { Mode::Keep });
     let (store, plan) = file.plan(&client, mode).await?;
-    warn(&plan.warnings);
+    warn(&warnings::grouped(&plan.warnings));
     let (shown, total) = (plan_text(&plan), plan.steps.len() as u64);
     let changes = counted(total, "change", "changes");
     if total == 0 {
-        let text = match store.uncompared {
+        let text = match store.uncompared.len() as u64 {
             0 => "no changes\n".to_owned(),
             count => format!("no changes; {} not compared\n", counted(count, "secret", "secrets")),
         };
@@ -146,5 +146,6 @@ fn plan_text(plan: &Plan) -> String {
 
 fn report(text: &str, plan: &Plan, applied: u64) -> Report {
     let changes: Value = plan.steps.iter().map(Step::json).collect();
-    Report::new(text, &json!({ "changes": changes, "applied": applied, "warnings": plan.warnings }))
+    let warnings = Vec::from_iter(plan.warnings.iter().map(|it| &it.text));
+    Report::new(text, &json!({ "changes": changes, "applied": applied, "warnings": warnings }))
 }

@@ -20,6 +20,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod tree;
+mod warnings;
 mod wire;
 
 pub use calls::ApplyError;
@@ -28,6 +29,7 @@ pub use parse::Declaration;
 use crate::Error;
 use esker_client::Client;
 use esker_client::text_file::{self, TextFileError};
+use esker_env::{Clock as _, SystemClock};
 use execute::Executor;
 use parse::Source;
 use plan::{Mode, Plan, Step};
@@ -110,7 +112,7 @@ impl Declaration {
     ) -> Result<bool, ApplyError> {
         let mode = Mode::Start(declared_before);
         let (store, Plan { steps, warnings, falls_short }) = self.plan(client, mode).await?;
-        warnings.into_iter().map(LogLine::Warning).for_each(log);
+        warnings.into_iter().map(|it| LogLine::Warning(it.text)).for_each(log);
         let progress = &|step: &Step| match step.is_marked() {
             true => log(LogLine::Warning(step.summary())),
             false => log(LogLine::Change(step.summary())),
@@ -121,8 +123,9 @@ impl Declaration {
 
     async fn plan(&self, client: &Client, mode: Mode<'_>) -> Result<(Store, Plan), ApplyError> {
         let store = read::for_plan(client, self, mode).await?;
-        let plan = plan::plan(self, &store, mode)
+        let mut plan = plan::plan(self, &store, mode)
             .map_err(|mistakes| ApplyError::Mistakes(self.describe(mistakes)))?;
+        plan.warnings.extend(warnings::past_expiries(self, SystemClock::new().now()));
         Ok((store, plan))
     }
 }

@@ -3,6 +3,7 @@
 use super::policy::{self, Account};
 use super::schema::{FILE, Field, Presence, Shape};
 use super::tree::{Mistake, Path, child, entries, items, keys, set, suggestion, text};
+use super::warnings::Warning;
 use super::{normalize, render, wire};
 use esker_access::Policy;
 use esker_types::units::{parse_bytes, parse_duration};
@@ -29,7 +30,7 @@ pub struct Declaration {
     lines: BTreeMap<Path, usize>,
     /// Each secret, or why it is unavailable. The tree has only the references.
     pub(super) secrets: BTreeMap<Path, Result<String, String>>,
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<Warning>,
     policies: Vec<Path>,
     /// The bare names that were taken for built-in policies.
     pub(super) built_in_names: Vec<(Path, String)>,
@@ -153,7 +154,7 @@ impl Parser<'_> {
     }
 
     fn typed(&mut self, path: &[String], shape: Shape, value: &Value) -> Result<Value, String> {
-        let wrong = || format!("write {}", expected(shape));
+        let wrong = || remedy(path, shape, value);
         let inner = match (shape, value) {
             (Shape::BoolOr(_), Value::Bool(_)) | (Shape::TextOr(_), Value::String(_)) => {
                 return Ok(value.clone());
@@ -264,7 +265,7 @@ impl Parser<'_> {
         Policy::parse(&bound, policy::kind_at(&keys(path)))
             .map_err(|error| format!("invalid policy: {error}"))?;
         for warning in crate::identities::policy_warnings(&bound) {
-            self.file.warnings.push(self.file.describe(vec![Mistake::new(path, warning)]));
+            self.file.warnings.push(Warning::in_file(&self.file, path, &warning));
         }
         self.file.policies.push(path.to_vec());
         policy::normalized(&json).ok_or_else(|| "invalid policy: put variables in quotes".to_owned())
@@ -286,6 +287,23 @@ fn secret(fetch: Fetch<'_>, source: Source<'_>) -> Result<String, String> {
             Err(format!("{name} must hold the secret, on one line"))
         }
         line => Ok(line.to_owned()),
+    }
+}
+
+/// What to write instead of a value of the wrong type.
+fn remedy(path: &[String], shape: Shape, value: &Value) -> String {
+    match (&keys(path)[..], shape, value) {
+        ([_, _, "access", _], _, Value::Bool(false)) => {
+            "omit this bucket: access is replaced whole, and access = false removes all of it".to_owned()
+        }
+        ([_, _, "access", _], ..) => {
+            r#"write "read-only", "read-write", "append-only" or "admin""#.to_owned()
+        }
+        // A plan shows a stored secret like this.
+        (_, Shape::Secret, Value::Bool(true)) => {
+            r#"write { env = "NAME" } or { file = "PATH" }, since no secret is generated; to keep a stored one, omit the field"#.to_owned()
+        }
+        _ => format!("write {}", expected(shape)),
     }
 }
 

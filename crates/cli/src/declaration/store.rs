@@ -2,6 +2,7 @@
 
 use super::policy::Account;
 use super::tree::{Mistake, Path, stated, text};
+use super::warnings::Warning;
 use esker_access::{EntityArn, EntityKind};
 use esker_client::api::targets::{Delivery, Target};
 use serde_json::{Value, json};
@@ -25,13 +26,13 @@ pub(super) struct Store {
     pub(super) paused: BTreeSet<Path>,
     /// Who set each schedule.
     pub(super) authors: BTreeMap<Path, String>,
-    /// How many secrets were unavailable for a comparison.
-    pub(super) uncompared: u64,
+    /// A warning for each secret that was unavailable for a comparison.
+    pub(super) uncompared: Vec<Warning>,
     /// The schedules of existing snapshots, even if they were removed since.
     pub(super) with_snapshots: BTreeSet<Path>,
     /// What the server has refused in a dry run.
     pub(super) refusals: Vec<Mistake>,
-    /// What could not be read, compared or represented.
+    /// What could not be read or represented.
     pub(super) notes: Vec<String>,
 }
 
@@ -47,7 +48,7 @@ impl Store {
             other_secrets: BTreeSet::new(),
             paused: BTreeSet::new(),
             authors: BTreeMap::new(),
-            uncompared: 0,
+            uncompared: Vec::new(),
             with_snapshots: BTreeSet::new(),
             refusals: Vec::new(),
             notes: Vec::new(),

@@ -14,6 +14,7 @@ use super::parse::Declaration;
 use super::schema::{FILE, Field, KEY, Presence, Shape};
 use super::store::Store;
 use super::tree::{Mistake, Path, is_empty, items, keys, stated};
+use super::warnings::Warning;
 use super::{policy, render, wire};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -133,15 +134,16 @@ impl Step {
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     pub(super) steps: Vec<Step>,
-    /// What is left as it is, and why.
-    pub(super) warnings: Vec<String>,
+    /// What is left as it is and why, and likely mistakes.
+    pub(super) warnings: Vec<Warning>,
     /// Whether a warning names a difference from the file that no step mends.
     pub(super) falls_short: bool,
 }
 
 pub(super) fn plan(file: &Declaration, store: &Store, mode: Mode<'_>) -> Result<Plan, Vec<Mistake>> {
     let (mut wanted, mut plan) = (file.bound(&store.account), Plan::default());
-    plan.warnings.extend(file.warnings.iter().chain(&store.notes).cloned());
+    plan.warnings.extend(file.warnings.iter().chain(&store.uncompared).cloned());
+    plan.warnings.extend(store.notes.iter().map(|note| Warning::new("not read", note.clone())));
     if let Mode::Start(removed) = mode {
         let left_out = references::drop_removed(&mut wanted, store, removed);
         plan.falls_short = !left_out.is_empty();
@@ -257,6 +259,6 @@ impl<'a> Planner<'a> {
     }
 
     fn warn(&mut self, path: &[String], message: &str) {
-        self.plan.warnings.push(format!("{} {message}", render::path(path)));
+        self.plan.warnings.push(Warning::about(path, message));
     }
 }

@@ -1,11 +1,12 @@
 //! Checks that everything a file refers to will exist.
 
 use super::{Mode, Planner};
+use crate::declaration::policy;
 use crate::declaration::store::Store;
 use crate::declaration::tree::{
     Path, child, entries, entries_mut, is_empty, items, names, path, suggestion, text,
 };
-use crate::declaration::{policy, render};
+use crate::declaration::warnings::Warning;
 use esker_access::{AccountId, EntityArn, EntityKind};
 use esker_s3::notification::TargetArn;
 use serde_json::Value;
@@ -135,7 +136,7 @@ impl Planner<'_> {
 }
 
 /// Drops the users and keys that somebody has removed from the store. Returns a warning for each.
-pub(super) fn drop_removed(wanted: &mut Value, store: &Store, known: &BTreeSet<String>) -> Vec<String> {
+pub(super) fn drop_removed(wanted: &mut Value, store: &Store, known: &BTreeSet<String>) -> Vec<Warning> {
     let mut dropped = BTreeSet::new();
     let mut stays = |name: String, at: &[&str]| {
         let is_removed = known.contains(&name) && store.at(&path(at)).is_null();
@@ -156,10 +157,7 @@ pub(super) fn drop_removed(wanted: &mut Value, store: &Store, known: &BTreeSet<S
         arn.is_some_and(|arn| dropped.contains(&path(&["users", &arn.name])))
     };
     let warning = |at: &Path| {
-        format!(
-            "{} may have been revoked, so a start leaves it out; esker apply creates it",
-            render::path(at)
-        )
+        Warning::about(at, "may have been revoked, so a start leaves it out; esker apply creates it")
     };
     for (name, bucket) in entries_mut(wanted.get_mut("buckets")) {
         let is_denied = policy::denials(&bucket["policy"])

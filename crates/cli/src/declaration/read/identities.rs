@@ -7,6 +7,7 @@ use crate::declaration::policy::{self, HOLD};
 use crate::declaration::schema::{KEY, POLICY};
 use crate::declaration::store::Store;
 use crate::declaration::tree::{Mistake, entries, entries_mut, is_empty, names, path, set, text};
+use crate::declaration::warnings::Warning;
 use crate::declaration::{render, wire};
 use crate::identities::{DENY_ALL, DISABLED};
 use esker_access::canned::CannedPolicy;
@@ -168,8 +169,8 @@ pub(super) async fn check_keys(
                     checked.push(at);
                 }
                 Err(why) => {
-                    store.notes.push(format!("{}: the secret is not compared: {why}", render::path(&at)));
-                    store.uncompared += 1;
+                    let text = format!("{}: the secret is not compared: {why}", render::path(&at));
+                    store.uncompared.push(Warning::new("key not compared", text));
                 }
             }
         }

@@ -6,6 +6,7 @@ use crate::declaration::plan::{Mode, merged};
 use crate::declaration::schema::{QUEUE, TARGET};
 use crate::declaration::store::Store;
 use crate::declaration::tree::{Mistake, entries, items, names, path, text};
+use crate::declaration::warnings::Warning;
 use crate::declaration::wire;
 use esker_client::api::targets::{self, DeliveryState, NewTarget, TargetName};
 use esker_client::{Client, Error};
@@ -69,10 +70,8 @@ pub(super) async fn compare(
         let new = match new_target(file, &at, &merged(TARGET, store.at(&at), stated, mode)) {
             Ok(new) => new,
             Err(why) => {
-                store
-                    .notes
-                    .push(format!("targets.{name}: the secret and a secret URL are not compared: {why}"));
-                store.uncompared += 1;
+                let text = format!("targets.{name}: the secret and a secret URL are not compared: {why}");
+                store.uncompared.push(Warning::new("target not compared", text));
                 continue;
             }
         };
