@@ -4,7 +4,7 @@
 #   docker build -f deploy/docker/Dockerfile -t esker .
 # With a binary that cargo has built; DIR holds it as `esker`, and an empty folder `data`:
 #   docker build -f deploy/docker/Dockerfile --target binary -t esker DIR
-# Where no image registry can be reached, `base.Dockerfile` makes a BASE.
+# Where no image registry can be reached, `base-image.sh` makes a BASE.
 
 # What the binary loads (glibc and libgcc), a user, and the names of services. `binary` needs one whose glibc is not
 # older than that of the machine that built it.

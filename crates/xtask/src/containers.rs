@@ -1,9 +1,9 @@
 //! The images that the tests of containers run: made here, since no image registry need be reachable.
 //!
-//! A Debian image with HAProxy is fetched once and kept, by a tag that names all that it is made of. On top of it come the
-//! base of Esker's image and the image itself, from the Dockerfiles that users build and the binary that was built before.
+//! A Debian image with HAProxy is fetched once and kept, by a tag that names all that it is made of. Esker's image
+//! is made as a release's is, around the binary that was built before.
 
-use crate::process::{TaskError, output, run, works};
+use crate::process::{TaskError, need, output, run, works};
 use crate::workspace::Workspace;
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
@@ -13,7 +13,8 @@ use std::process::Command;
 const DEBIAN_IMAGE: &str = "deploy/docker/debian-image.sh";
 /// What is in it beyond a minimal system.
 const PACKAGES: [&str; 1] = ["haproxy"];
-const BASE: &str = "deploy/docker/base.Dockerfile";
+/// Makes the base of Esker's image.
+pub(crate) const BASE: &str = "deploy/docker/base-image.sh";
 const IMAGE: &str = "deploy/docker/Dockerfile";
 /// Everything that is made here is called so.
 const REPOSITORY: &str = "esker-verify";
@@ -37,7 +38,11 @@ pub(crate) fn images(workspace: &Workspace, binary: &Path) -> Result<Images, Tas
         esker: format!("{REPOSITORY}/esker:{}", std::process::id()),
     };
     let context = context(workspace, binary)?;
-    build(workspace, BASE, &images.base, &["--build-arg", &format!("DEBIAN={}", images.debian)], &context)?;
+    need_debian_archive()?;
+    let architecture = output(Command::new("dpkg").arg("--print-architecture"))?;
+    let mut script = Command::new(workspace.root().join(BASE));
+    script.current_dir(workspace.root()).env("DEBIAN_SUITE", suite()?);
+    run(script.args([&images.base, architecture.trim(), "LICENSE"]))?;
     wrap_binary(workspace, &images.base, &images.esker, &context)?;
     run(docker(&["images", "--filter", &format!("reference={REPOSITORY}/*")])
         .env("DOCKER_CLI_HINTS", "false"))?;
@@ -51,7 +56,9 @@ pub(crate) fn wrap_binary(
     image: &str,
     context: &Path,
 ) -> Result<(), TaskError> {
-    build(workspace, IMAGE, image, &["--target", "binary", "--build-arg", &format!("BASE={base}")], context)
+    let mut command = docker(&["build", "--quiet", "--target=binary", "--tag", image]);
+    command.arg(format!("--build-arg=BASE={base}"));
+    run(command.arg("--file").arg(workspace.root().join(IMAGE)).arg(context))
 }
 
 impl Drop for Images {
@@ -67,6 +74,21 @@ pub(crate) fn need_docker() -> Result<(), TaskError> {
     works("docker", &["info"]).then_some(()).ok_or_else(missing)
 }
 
+/// [`TaskError::Missing`] if [`BASE`] could not fetch Debian's packages, or verify them.
+pub(crate) fn need_debian_archive() -> Result<(), TaskError> {
+    need(&[("apt-get", "--version", "apt")])?;
+    let missing = || TaskError::Missing("the package debian-archive-keyring is not installed".to_owned());
+    Path::new("/usr/share/keyrings/debian-archive-keyring.gpg").exists().then_some(()).ok_or_else(missing)
+}
+
+/// By default this machine's release of Debian, whose glibc a binary that was built here needs.
+fn suite() -> Result<String, TaskError> {
+    output(
+        Command::new("sh")
+            .args(["-c", r#". /etc/os-release && printf %s "${DEBIAN_SUITE:-$VERSION_CODENAME}""#]),
+    )
+}
+
 fn tools() -> Result<(), TaskError> {
     need_docker()?;
     if !works("docker", &["compose", "version"]) && !works("docker-compose", &["version"]) {
@@ -78,8 +100,7 @@ fn tools() -> Result<(), TaskError> {
 /// The Debian image's name; it is made if there is none yet.
 pub(crate) fn debian(workspace: &Workspace) -> Result<String, TaskError> {
     tools()?;
-    let suite = output(Command::new("sh").args(["-c", ". /etc/os-release && echo \"$VERSION_CODENAME\""]))?;
-    let made_of = [workspace.read(DEBIAN_IMAGE)?.as_str(), suite.trim(), &PACKAGES.join(" ")].join("\n");
+    let made_of = [workspace.read(DEBIAN_IMAGE)?, suite()?, PACKAGES.join(" ")].join("\n");
     let image = format!("{REPOSITORY}/debian:{}", &fingerprint(&made_of)[..16]);
     if works("docker", &["image", "inspect", &image]) {
         return Ok(image);
@@ -94,7 +115,7 @@ pub(crate) fn debian(workspace: &Workspace) -> Result<String, TaskError> {
     Ok(image)
 }
 
-/// A folder with what the Dockerfiles take: the binary, and an empty folder for data.
+/// A folder with what the Dockerfile takes: the binary, and an empty folder for data.
 fn context(workspace: &Workspace, binary: &Path) -> Result<PathBuf, TaskError> {
     let context = workspace.target().join("container-context");
     let at = |source| TaskError::File { path: context.clone(), source };
@@ -104,17 +125,6 @@ fn context(workspace: &Workspace, binary: &Path) -> Result<PathBuf, TaskError> {
     // Lines for debuggers are most of it, and no use where there is no debugger.
     run(Command::new("strip").arg("--strip-debug").arg(&copied))?;
     Ok(context)
-}
-
-fn build(
-    workspace: &Workspace,
-    dockerfile: &str,
-    image: &str,
-    args: &[&str],
-    context: &Path,
-) -> Result<(), TaskError> {
-    let mut command = docker(&["build", "--quiet", "--tag", image]);
-    run(command.arg("--file").arg(workspace.root().join(dockerfile)).args(args).arg(context))
 }
 
 fn docker(args: &[&str]) -> Command {

@@ -33,7 +33,7 @@ fn build_and_save(
     base: &str,
     image: &str,
 ) -> Result<(), TaskError> {
-    let mut script = Command::new(release.source("deploy/docker/release-base.sh"));
+    let mut script = Command::new(release.source(containers::BASE));
     run(script.current_dir(&release.staging).args([base, architecture.debian_name()]).args(LICENCES))?;
     recreate(&release.staging.join("data"))?;
     containers::wrap_binary(release.workspace, base, image, &release.staging)?;

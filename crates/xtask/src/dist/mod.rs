@@ -112,6 +112,7 @@ pub(crate) fn dist(workspace: &Workspace, args: &DistArgs) -> Result<(), TaskErr
 impl Release<'_> {
     fn build(&self, architectures: &[Architecture], profile: &str) -> Result<(), TaskError> {
         architectures.iter().try_for_each(|architecture| architecture.need_standard_library())?;
+        containers::need_debian_archive()?;
         let tools = venv::ensure_dist(self.workspace)?;
         let mut helm = Command::new(helm::ensure(self.workspace, &tools)?);
         recreate(&self.artifacts)?;

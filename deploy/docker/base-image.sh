@@ -1,19 +1,20 @@
 #!/usr/bin/env bash
-# Makes the base of a release's image: glibc, CA certificates and time zones from Debian's current packages.
+# Makes the base of Esker's image without a registry: glibc, libgcc, CA certificates and time zones from Debian's current packages.
 #
-#   deploy/docker/release-base.sh IMAGE amd64|arm64 LICENCE…
+#   deploy/docker/base-image.sh IMAGE amd64|arm64 LICENCE…
 #
 # The packages are only unpacked, so no architecture needs an emulator. Needs apt, debian-archive-keyring and Docker.
+# DEBIAN_SUITE and DEBIAN_MIRROR choose what is fetched; the suite's glibc must not be older than the binary's.
 set -euo pipefail
 umask 022
 
 if [ "$#" -lt 3 ]; then
-    sed -n 's/^# \{0,1\}//; 2,6p' "$0" >&2
+    sed -n 's/^# \{0,1\}//; 2,7p' "$0" >&2
     exit 2
 fi
 image=$1 architecture=$2
 shift 2
-suite=bookworm
+suite=${DEBIAN_SUITE:-bookworm}
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 
 scratch=$(mktemp -d)
@@ -29,7 +30,9 @@ apt=(apt-get -qq -o "APT::Architecture=$architecture" -o "APT::Architectures=$ar
     -o "Dir::Etc::SourceList=$PWD/sources.list" -o "Dir::Etc::SourceParts=$PWD/empty" -o "Dir::Cache=$PWD/cache"
     -o "Dir::State::Lists=$PWD/lists" -o Dir::State::Status=/dev/null -o Acquire::Languages=none)
 "${apt[@]}" update --error-on=any
-"${apt[@]}" download base-files ca-certificates libc6 tzdata
+"${apt[@]}" download base-files ca-certificates libc6 libgcc-s1 tzdata
+# This one has libgcc's licence.
+"${apt[@]}" download "$(dpkg-deb --field libgcc-s1_*.deb Source | cut -d' ' -f1)-base"
 
 # Vulnerability scanners find the packages there, as in distroless images.
 mkdir -p tree/var/lib/dpkg/status.d
