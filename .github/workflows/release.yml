@@ -38,7 +38,7 @@ jobs:
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask dist --check
       - uses: actions/upload-artifact@v5
         with:
-          name: esker-${{ github.ref_name }}
+          name: esker-${{ github.ref_type == 'tag' && github.ref_name || github.sha }}
           path: target/artifacts
           compression-level: 0
           if-no-files-found: error

@@ -34,7 +34,8 @@ fn build_and_save(
     image: &str,
 ) -> Result<(), TaskError> {
     let mut script = Command::new(release.source(containers::BASE));
-    run(script.current_dir(&release.staging).args([base, architecture.debian_name()]).args(LICENCES))?;
+    script.current_dir(&release.staging).env_remove("DEBIAN_SUITE");
+    run(script.args([base, architecture.debian_name()]).args(LICENCES))?;
     recreate(&release.staging.join("data"))?;
     containers::wrap_binary(release.workspace, base, image, &release.staging)?;
     run(release.command("docker").args(["save", "--output=saved.tar", image]))
