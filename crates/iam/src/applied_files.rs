@@ -80,6 +80,11 @@ impl AppliedFiles {
         !self.settled.is_empty()
     }
 
+    /// Whether a file was begun, and may still change the store.
+    pub fn has_unfinished(&self) -> bool {
+        !self.unfinished.is_empty()
+    }
+
     /// Whether something of the last finished file was left out, or may have been changed by an abandoned one.
     pub fn is_partial(&self) -> bool {
         self.is_partial

@@ -105,10 +105,9 @@ impl Directory {
         (version < FIRST_REMOVAL).then(|| Revocations::default().into_row(BEGINNING))
     }
 
-    /// The change that must precede a store's first file: below format level 6, removals left no record.
+    /// The change that must precede applying a file: below format level 6, removals left no record.
     pub fn doubt_unrecorded(&self) -> Option<(String, Option<Bytes>)> {
-        let has_had_file = !self.applied_files().newest().is_empty();
-        let is_decided = has_had_file || self.doubts_all_names() || self.revocations_in(BEGINNING).is_some();
+        let is_decided = self.doubts_all_names() || self.revocations_in(BEGINNING).is_some();
         (!is_decided).then(|| Self::begin_revocations(self.version()).unwrap_or_else(Self::doubt_all_names))
     }
 

@@ -72,6 +72,33 @@ fn going_back_to_an_earlier_file_restores_its_rights_but_no_revoked_key() {
 }
 
 #[test]
+fn a_secret_that_cannot_be_compared_does_not_count_as_applied() {
+    let home = scratch_dir();
+    let mut server = Server::start_with(declare(home.path(), &["anna"]));
+    declare(home.path(), &["anna", "bert"]);
+    std::fs::write(home.path().join("secret"), "a secret that was rotated").unwrap();
+    server.restart();
+    server.sigterm_and_wait();
+    let options = declare(home.path(), &["anna", "bert"]);
+    std::fs::remove_file(home.path().join("secret")).unwrap();
+    let server = Server::start_on(&server.data(), options).unwrap();
+    let has_compared = || server.logs().contains("not known to match").then_some(()).ok_or(server.logs());
+    assert_eq!(eventually("it has compared", PATIENCE, has_compared), Ok(()));
+    assert!(health(&server).contains("only partly applied"));
+}
+
+#[test]
+fn a_start_enables_nobody_and_reports_it() {
+    let home = scratch_dir();
+    let mut server = Server::start_with(declare(home.path(), &["anna"]));
+    esker_aws(&server, &["user", "disable", "anna"]).success();
+    std::fs::write(home.path().join("store.toml"), "[users.anna]\ndisabled = false\n").unwrap();
+    server.restart();
+    assert_eq!(with_access(&server, &["anna"]), [""; 0]);
+    assert!(health(&server).contains("only partly applied"));
+}
+
+#[test]
 fn a_start_that_fails_midway_logs_its_changes() {
     let home = scratch_dir();
     let options = declare(home.path(), &[]);

@@ -98,8 +98,8 @@ impl Declaration {
         client: &Client,
         declared_before: &BTreeSet<String>,
     ) -> Result<bool, ApplyError> {
-        let (_, plan) = self.plan(client, Mode::Start(declared_before)).await?;
-        Ok(plan.steps.is_empty() && !plan.falls_short)
+        let (store, plan) = self.plan(client, Mode::Start(declared_before)).await?;
+        Ok(plan.steps.is_empty() && !plan.falls_short && store.uncompared.is_empty())
     }
 
     /// Applies the file unattended. It prunes, enables and resumes nothing, replaces no key, and does not create the users and

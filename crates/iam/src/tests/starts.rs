@@ -60,7 +60,7 @@ fn a_store_that_is_older_than_its_record_doubts_all_names() {
         (2, None, ""),
         (3, None, all),
         (9, Directory::begin_revocations(0), ""),
-        (9, Some(files.row()), ""),
+        (9, Some(files.row()), all),
         (1, Some(Directory::doubt_all_names()), all),
     ] {
         let mut world = World::new();

@@ -109,13 +109,16 @@ impl StartFile {
         let (client, names, mut pauses) = (self.root.client(None), self.names(), COMPARISONS);
         loop {
             // A revoked user may stay in the file for good, and this needs no request.
-            if !self.has_all(&names) {
+            if !self.has_all(&names) || self.root.identities.latest().applied_files().has_unfinished() {
                 sleep(RETRY_PAUSE).await;
-            } else if matches!(self.declaration.check_at_start(&client, &names).await, Ok(true)) {
-                break;
-            } else {
-                pauses.wait().await;
+                continue;
             }
+            match self.declaration.check_at_start(&client, &names).await {
+                Ok(true) => break,
+                Ok(false) => tracing::info!("the store is not known to match the file of --apply"),
+                Err(error) => tracing::info!(%error, "can't compare the store with the file of --apply"),
+            }
+            pauses.wait().await;
         }
         start_file::confirm(&self.root.identities, &self.start).await;
         tracing::info!("the store now matches the file of --apply");

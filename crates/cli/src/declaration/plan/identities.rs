@@ -178,6 +178,7 @@ impl Planner<'_> {
                 self.push(Phase::Open, at, &true.into(), &Value::Null).marks.push(LIFTS);
             }
             (true, _) if stated(self.wanted, at).is_none_or(|stated| *stated != true) => {
+                self.plan.falls_short |= stated(self.wanted, at).is_some_and(|stated| *stated == false);
                 self.warn(
                     &at[..at.len() - 1],
                     "stays disabled; esker apply enables it if it has disabled = false",
