@@ -2,9 +2,9 @@
 
 use e2e::cluster::{Cluster, Node, Options, PATIENCE};
 use e2e::http::send;
-use e2e::program::esker_aws;
+use e2e::program::{esker_aws, run};
 use e2e::request::Request;
-use e2e::server::scratch_dir;
+use e2e::server::{esker, scratch_dir};
 use e2e::wait::eventually;
 use std::path::Path;
 
@@ -88,6 +88,30 @@ fn three_nodes_apply_a_file_once_and_an_older_file_does_not_undo_a_newer() {
     std::fs::remove_file(home.path().join("secret")).unwrap();
     let added = cluster.add_with_env(&["--join", &member], &[("ESKER_APPLY", &refused)]);
     cluster.node(added).await_line("setting up failed and is retried", PATIENCE);
+}
+
+#[test]
+fn a_remark_follows_the_store_while_another_file_is_unfinished() {
+    let (home, mut cluster) = (scratch_dir(), Cluster::of(3));
+    let (file, failing) = (declare(home.path(), "photos", 1), declare(home.path(), "failing", 0));
+    // No node has a key ring.
+    std::fs::write(&failing, "[buckets.failing]\nencryption = { algorithm = 'AES256' }\n").unwrap();
+    let (apply, remove) = (["apply", &file, "--yes"], ["user", "remove", "user-00", "--yes"]);
+    esker_aws(cluster.node(0), &apply).success();
+    esker_aws(cluster.node(0), &remove).success();
+    restart_with(cluster.node_mut(0), &file);
+    cluster.node_mut(1).stop();
+    cluster.node_mut(1).start_with(&["--apply", &failing]);
+    cluster.node(1).await_line("setting up failed and is retried", PATIENCE);
+    for (command, has_remark) in [(&apply[..], false), (&remove, true)] {
+        esker_aws(cluster.node(0), command).success();
+        let is_true = || {
+            let told = run(esker().args(["health", "--address", &cluster.node(0).console().to_string()]));
+            let is_expected = told.code == Some(0) && told.stdout.contains("partly applied") == has_remark;
+            is_expected.then_some(()).ok_or(told.stdout)
+        };
+        assert_eq!(eventually("health follows the store", PATIENCE, is_true), Ok(()));
+    }
 }
 
 #[test]

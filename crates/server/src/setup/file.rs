@@ -105,16 +105,23 @@ impl StartFile {
     }
 
     /// Ends when the store matches the file, as after `esker apply`, whose ordinary requests don't say which file they serve.
-    pub(super) async fn await_match(&self) {
+    /// A match is provisional while another file may still change the store, so `show` gets the result of each comparison.
+    pub(super) async fn await_match(&self, show: impl Fn(bool)) {
         let (client, names, mut pauses) = (self.root.client(None), self.names(), COMPARISONS);
+        let files = || self.root.identities.latest().applied_files().clone();
         loop {
             // A revoked user may stay in the file for good, and this needs no request.
-            if !self.has_all(&names) || self.root.identities.latest().applied_files().has_unfinished() {
+            if !self.has_all(&names) {
+                show(false);
                 sleep(RETRY_PAUSE).await;
                 continue;
             }
-            match self.declaration.check_at_start(&client, &names).await {
-                Ok(true) => break,
+            let before = files();
+            let matches = self.declaration.check_at_start(&client, &names).await;
+            show(matches!(matches, Ok(true)));
+            match matches {
+                Ok(true) if !before.has_unfinished() && files() == before => break,
+                Ok(true) => {}
                 Ok(false) => tracing::info!("the store is not known to match the file of --apply"),
                 Err(error) => tracing::info!(%error, "can't compare the store with the file of --apply"),
             }

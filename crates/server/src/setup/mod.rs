@@ -134,10 +134,8 @@ async fn apply_later(file: StartFile, status: Status) {
 
 /// Withdraws the remark about the file, if there is one, when it is no longer true.
 async fn withdraw_remark(file: StartFile, status: Status) {
-    if status.borrow().is_some() {
-        file.await_match().await;
-        report(&status, None);
-    }
+    let Some(remark) = status.borrow().clone() else { return };
+    file.await_match(|matches| _ = status.send_replace((!matches).then(|| remark.clone()))).await;
 }
 
 async fn create_missing(client: &Client, buckets: &[BucketName]) -> Result<(), ApplyError> {
