@@ -251,6 +251,25 @@ fn a_bad_file_stops_the_start_with_its_line_before_there_is_a_store() {
 }
 
 #[test]
+fn a_pipe_or_a_device_does_not_pass_for_an_empty_file() {
+    let home = scratch_dir();
+    let pipe = home.path().join("pipe").display().to_string();
+    run(std::process::Command::new("mkfifo").arg(&pipe)).success();
+    // Without a writer, a program that opens the pipe would hang instead of failing this test.
+    let _writer = std::fs::File::options().read(true).write(true).open(&pipe).unwrap();
+    let server = Server::start_with(declare(home.path(), &["anna"]));
+    let check = |flag, file| run(esker().args(["server", "--check-config", flag, file]));
+    for file in [&pipe, "/dev/zero"] {
+        let pruned = esker_aws(&server, &["apply", file, "--prune", "--yes"]);
+        for ended in [pruned, check("--apply", file), check("--config", file)] {
+            assert!(ended.code != Some(0) && ended.stderr.contains("a pipe or a device"), "{ended:?}");
+        }
+    }
+    assert_eq!(with_access(&server, &["anna"]), ["anna"]);
+    check("--config", "/dev/null").success();
+}
+
+#[test]
 fn an_unfinished_upgrade_postpones_the_file() {
     let home = scratch_dir();
     let options = declare(home.path(), &["anna"]);
