@@ -22,8 +22,8 @@ const OUTDATED: &str = "the file of --apply is NOT applied: another node has sta
                         file, or go back to this one with esker apply";
 const OVERTAKEN: &str = "the file of --apply is NOT applied: another node's file came first. Restart this node with the file \
                          that you want";
-const PARTIAL: &str =
-    "the file of --apply was only partly applied: esker apply FILE --check shows what still differs";
+const PARTIAL: &str = "the file of --apply was only partly applied: esker apply FILE --check shows what still differs. \
+     Remove revoked users and keys from the file, or esker apply creates them again";
 const IN_DOUBT: &str = "a start creates no users or keys in a store that was restored, recovered or upgraded from format \
                         level 5 or earlier: check that the file has none that were revoked, and run esker apply FILE";
 
@@ -118,14 +118,25 @@ impl StartFile {
             }
             let before = files();
             let matches = self.declaration.check_at_start(&client, &names).await;
-            show(matches!(matches, Ok(true)));
+            if !matches.as_ref().is_err_and(ApplyError::is_transient) {
+                show(matches!(matches, Ok(true)));
+            }
             match matches {
                 Ok(true) if !before.has_unfinished() && files() == before => break,
                 Ok(true) => {}
                 Ok(false) => tracing::info!("the store is not known to match the file of --apply"),
                 Err(error) => tracing::info!(%error, "can't compare the store with the file of --apply"),
             }
-            pauses.wait().await;
+            let is_outdated = || !self.has_all(&names) || files().has_unfinished() != before.has_unfinished();
+            let outdated = async {
+                while !is_outdated() {
+                    sleep(RETRY_PAUSE).await;
+                }
+            };
+            tokio::select! {
+                _ = pauses.wait() => {}
+                () = outdated => {}
+            }
         }
         start_file::confirm(&self.root.identities, &self.start).await;
         tracing::info!("the store now matches the file of --apply");

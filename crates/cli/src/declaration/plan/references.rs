@@ -157,7 +157,10 @@ pub(super) fn drop_removed(wanted: &mut Value, store: &Store, known: &BTreeSet<S
         arn.is_some_and(|arn| dropped.contains(&path(&["users", &arn.name])))
     };
     let warning = |at: &Path| {
-        Warning::about(at, "may have been revoked, so a start leaves it out; esker apply creates it")
+        Warning::about(
+            at,
+            "may have been revoked, so a start leaves it out. If so, remove it from the file; if not, esker apply creates it",
+        )
     };
     for (name, bucket) in entries_mut(wanted.get_mut("buckets")) {
         let is_denied = policy::denials(&bucket["policy"])
