@@ -32,6 +32,7 @@ garbage_grace = \"2h\"
 ```
 
 Text files that settings and commands name are UTF-8, or UTF-16 with a byte order mark, with any kind of line ends.
+Pipes, such as `<(…)`, are refused.
 PEM files must be UTF-8.
 
 Keep files with secrets to the process's user (`chmod 600`); a node warns about those that everybody can read.
