@@ -50,7 +50,8 @@ impl BlobRow {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![VERSION];
+        let mut bytes = Vec::with_capacity(16 + 8 * self.places.len());
+        bytes.push(VERSION);
         bytes.extend_from_slice(&self.write.to_le_bytes());
         put_varint(&mut bytes, self.length);
         for place in &self.places {

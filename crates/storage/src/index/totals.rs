@@ -44,12 +44,8 @@ impl Totals {
     }
 
     pub(crate) fn encode(self) -> Vec<u8> {
-        let mut bytes = vec![VERSION];
-        bytes.extend_from_slice(&self.blobs.to_le_bytes());
-        bytes.extend_from_slice(&self.bytes.to_le_bytes());
-        bytes.extend_from_slice(&self.segment.to_le_bytes());
-        bytes.extend_from_slice(&self.short_bytes.to_le_bytes());
-        bytes
+        let fields = [self.blobs, self.bytes, self.segment, self.short_bytes].map(u64::to_le_bytes);
+        [&[VERSION], fields.as_flattened()].concat()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Totals, FormatError> {
