@@ -192,3 +192,30 @@ fn secrets_are_readable_by_their_owner_only() {
     write_atomically(&OsDisk, &path, b"s", Permissions::OwnerOnly).unwrap();
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
 }
+
+#[test]
+fn direct_and_buffered_io_see_each_other() {
+    on_both(|disk, root| {
+        let file = disk.open(&root.join("f"), NEW).unwrap();
+        let mut expected = vec![1; 3 * PAGE_BYTES + 5];
+        file.write_at(&expected, 0).unwrap();
+        let mut buffer = Buffer::take(5 * PAGE_BYTES);
+        buffer.fill(2);
+        file.write_direct_at(&buffer[..PAGE_BYTES], PAGE_BYTES as u64).unwrap();
+        expected[PAGE_BYTES..2 * PAGE_BYTES].fill(2);
+        let length = file.read_direct_at(&mut buffer, 0).unwrap();
+        assert!(buffer[..length] == expected);
+        assert!(read_file(disk, file.path(), 1 << 20).unwrap() == Some(expected));
+    });
+}
+
+#[test]
+fn direct_io_stays_with_a_file_whose_name_is_reused() {
+    on_both(|disk, root| {
+        let old = disk.open(&root.join("f"), NEW).unwrap();
+        disk.remove_file(old.path()).unwrap();
+        let new = disk.open(old.path(), NEW).unwrap();
+        old.write_direct_at(&Buffer::take(PAGE_BYTES), 0).unwrap();
+        assert_eq!((old.len().unwrap(), new.len().unwrap()), (PAGE_BYTES as u64, 0));
+    });
+}

@@ -81,9 +81,13 @@ pub trait DiskFile: Send + Sync + Debug {
     /// Writes all of `parts`, one after the other, in as few system calls as the system allows.
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], offset: u64) -> DiskResult<()>;
 
-    /// Starts writing a range to the disk, so that a later sync has less to wait for. It makes nothing durable, and a
-    /// failure is reported by that sync.
-    fn start_writeback(&self, _range: Range<u64>) {}
+    /// Like [`read_at`](Self::read_at), but bypasses the system's cache where it can. The buffer's address and length, and the
+    /// offset, must be multiples of [`PAGE_BYTES`](crate::PAGE_BYTES).
+    fn read_direct_at(&self, buffer: &mut [u8], offset: u64) -> DiskResult<usize>;
+
+    /// Like [`write_at`](Self::write_at), but bypasses the system's cache where it can, and is aligned like a
+    /// [direct read](Self::read_direct_at). The bytes still need a sync.
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()>;
 
     /// Starts reading a range into the system's cache.
     fn prefetch(&self, _range: Range<u64>) {}

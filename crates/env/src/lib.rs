@@ -10,6 +10,7 @@
 //! and file functions. `clippy.toml` bans them elsewhere.
 
 mod backoff;
+mod buffer;
 pub mod clock;
 #[cfg(test)]
 mod contract_tests;
@@ -28,6 +29,7 @@ pub mod sim;
 pub mod threads;
 
 pub use backoff::Backoff;
+pub use buffer::{Buffer, PAGE_BYTES};
 pub use clock::{Clock, ManualClock, SystemClock, process_cpu_time};
 pub use disk::{
     Allocation, DirEntry, Disk, DiskFile, DiskLock, DiskSpace, EntryKind, LockGuard, Metadata, OpenMode,

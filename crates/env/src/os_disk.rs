@@ -14,7 +14,7 @@ use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The operating system's file systems.
 #[derive(Debug, Clone, Copy, Default)]
@@ -114,7 +114,7 @@ impl Disk for OsDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> DiskResult<Arc<dyn DiskFile>> {
         let file = at(DiskOperation::Open, path, options(mode).open(path))?;
         os::skip_access_times(&file);
-        Ok(Arc::new(OsFile { file, path: path.to_owned() }))
+        Ok(Arc::new(OsFile { file, direct: OnceLock::new(), path: path.to_owned() }))
     }
 
     fn metadata(&self, path: &Path) -> DiskResult<Option<Metadata>> {
@@ -181,10 +181,25 @@ impl LockGuard for OsLock {}
 #[derive(Debug)]
 struct OsFile {
     file: File,
+    /// A second descriptor, opened for the first direct read or write. None if the file system is not suitable.
+    direct: OnceLock<Option<File>>,
     path: PathBuf,
 }
 
 impl OsFile {
+    /// Runs direct IO. None if it is unavailable, or if the device needs a coarser alignment.
+    fn directly<T>(&self, call: impl FnOnce(&File) -> io::Result<T>) -> Option<io::Result<T>> {
+        let file = self.direct.get_or_init(|| os::reopen_direct(&self.file, &self.path)).as_ref()?;
+        match call(file) {
+            Err(error)
+                if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Interrupted) =>
+            {
+                None
+            }
+            result => Some(result),
+        }
+    }
+
     fn at<T>(&self, operation: DiskOperation, result: io::Result<T>) -> DiskResult<T> {
         at(operation, &self.path, result)
     }
@@ -220,8 +235,21 @@ impl DiskFile for OsFile {
         self.at(DiskOperation::Write, write_all_vectored(&self.file, parts, offset))
     }
 
-    fn start_writeback(&self, range: Range<u64>) {
-        os::start_writeback(&self.file, range);
+    fn read_direct_at(&self, buffer: &mut [u8], offset: u64) -> DiskResult<usize> {
+        let direct = self.directly(|file| file.read_at(buffer, offset));
+        let filled = self.at(DiskOperation::Read, direct.unwrap_or(Ok(0)))?;
+        // The rest of a short read need not be aligned.
+        Ok(filled + self.read_at(&mut buffer[filled..], offset + filled as u64)?)
+    }
+
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()> {
+        if let Some(result) = self.directly(|file| file.write_all_at(bytes, offset)) {
+            return self.at(DiskOperation::Write, result);
+        }
+        self.write_at(bytes, offset)?;
+        // Otherwise the disk would idle until the sync.
+        os::start_writeback(&self.file, offset..offset + bytes.len() as u64);
+        Ok(())
     }
 
     fn prefetch(&self, range: Range<u64>) {
@@ -289,13 +317,21 @@ mod tests {
         let file = OsDisk.open(&dir.path().join("file"), OpenMode::CreateNew(Permissions::Default)).unwrap();
         let (written, mut read) = (vec![7; 1 << 20], vec![0; 1 << 20]);
         file.write_at(&written, 0).unwrap();
-        file.start_writeback(0..1 << 19);
         file.evict(0..1 << 20);
         file.sync_data().unwrap();
         file.evict(0..1 << 20);
         file.prefetch(1 << 19..1 << 21);
         file.read_exact_at(&mut read, 0).unwrap();
         assert!(read == written);
+    }
+
+    #[test]
+    fn direct_io_that_the_system_refuses_goes_through_the_cache() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = OsDisk.open(&dir.path().join("file"), OpenMode::CreateNew(Permissions::Default)).unwrap();
+        file.write_direct_at(b"unaligned", 1).unwrap();
+        let mut read = [0; 7];
+        assert_eq!((file.read_direct_at(&mut read, 3).unwrap(), &read), (7, b"aligned"));
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! What the store, its committer and its maintenance share.
 
-use crate::buffers::ReadBuffers;
 use crate::client_load::ClientLoad;
 use crate::commit::WriteCount;
 use crate::datadir::Identity;
@@ -48,6 +47,7 @@ pub(crate) struct Core {
     pub(crate) dir: PathBuf,
     /// The data directory as people know it: the label of what is measured here.
     pub(crate) label: String,
+    sync_seconds: OnceLock<metrics::Histogram>,
     /// Holds the locks of the data directories: whatever still writes through this core keeps others out.
     _held: Held,
     pub(crate) random: Arc<dyn Random>,
@@ -57,12 +57,8 @@ pub(crate) struct Core {
     /// Where readers look blobs up.
     pub(crate) lookups: Lookups,
     pub(crate) log: Log,
-    /// Held while a put appends a run of fragments, so that they are contiguous. It costs little: ext4 and XFS serialize the
-    /// writes to a file anyway.
-    pub(crate) appending: Mutex<()>,
     pub(crate) clients: ClientLoad,
     pub(crate) files: FileCache,
-    pub(crate) read_buffers: Arc<ReadBuffers>,
     pub(crate) fences: Fences,
     /// Segments without a readable header: nobody knows what they hold.
     pub(crate) damaged: Vec<u64>,
@@ -100,6 +96,7 @@ impl Core {
             identity: parts.place.identity,
             dir,
             label: parts.place.label,
+            sync_seconds: OnceLock::new(),
             _held: parts.place.held,
             random: parts.random,
             clock: parts.clock,
@@ -107,10 +104,8 @@ impl Core {
             index,
             lookups: Lookups::default(),
             log,
-            appending: Mutex::default(),
             clients: ClientLoad::new(),
             files,
-            read_buffers: Arc::default(),
             fences: Fences::new(parts.fences),
             damaged,
             suspects: Suspects::default(),
@@ -175,7 +170,8 @@ impl Core {
         let start = self.clock.monotonic();
         file.sync_data().map_err(|error| self.retire(&error.to_string()))?;
         let taken = self.clock.monotonic().saturating_sub(start);
-        metrics::histogram!(telemetry::FSYNC_SECONDS, "disk" => self.label.clone())
+        self.sync_seconds
+            .get_or_init(|| metrics::histogram!(telemetry::FSYNC_SECONDS, "disk" => self.label.clone()))
             .record(taken.as_secs_f64());
         Ok(())
     }

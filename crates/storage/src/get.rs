@@ -1,7 +1,7 @@
 //! Reading a blob: every block that is returned has verified.
 
-use crate::buffers::ReadBuffers;
 use crate::core::Core;
+use crate::direct_read::DirectRead;
 use crate::format::record::{HEADER_BYTES, checksum_bytes};
 use crate::format::{BLOCK_BYTES, FRAGMENT_BYTES, Fragment, FragmentKind, Record};
 use crate::index::{BlobRow, Location};
@@ -11,7 +11,7 @@ use crate::prefetch::Prefetch;
 use crate::put::{blocking, closed, permits};
 use crate::telemetry;
 use bytes::Bytes;
-use esker_env::DiskError;
+use esker_env::{Buffer, DiskError};
 use esker_rpc::transport::Priority;
 use esker_rpc::{BlobDigest, BlobReader, Storage, StorageError};
 use esker_types::{BlobId, ByteRange};
@@ -19,7 +19,7 @@ use futures::{StreamExt as _, stream};
 use std::io::ErrorKind;
 use std::ops::Range;
 use std::sync::Arc;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 /// A blob that keeps moving while it is read is looked up at most this often for one piece.
@@ -39,9 +39,19 @@ impl ReadLimits {
     pub(crate) fn new(options: &StorageOptions) -> ReadLimits {
         ReadLimits { threads: permits(options.reads_max), prefetched: permits(PREFETCHED_MAX as usize) }
     }
+
+    pub(crate) async fn thread(&self) -> Result<OwnedSemaphorePermit, StorageError> {
+        self.threads.clone().acquire_owned().await.map_err(closed)
+    }
+
+    /// Waits until the disk may be asked for so many more fragments.
+    pub(crate) async fn budget(&self, fragments: usize) -> Result<OwnedSemaphorePermit, StorageError> {
+        let count = u32::try_from(fragments).unwrap_or(u32::MAX).min(PREFETCHED_MAX);
+        self.prefetched.clone().acquire_many_owned(count).await.map_err(closed)
+    }
 }
 
-fn index_of(bytes: u64) -> usize {
+pub(crate) fn index_of(bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
@@ -59,33 +69,49 @@ fn fragment_of(blob: BlobId, row: &BlobRow, number: usize) -> Fragment {
 /// Reads `wanted` of a fragment's data, and as much around it as whole blocks need. `fill` reads at an offset of the
 /// segment. None if the bytes don't verify.
 fn read_verified<E>(
-    buffers: &Arc<ReadBuffers>,
     fill: impl Fn(&mut [u8], u64) -> Result<(), E>,
     place: Location,
     fragment: &Fragment,
     wanted: &Range<usize>,
 ) -> Result<Option<Bytes>, E> {
-    let length = fragment.length as usize;
     let table = index_of(checksum_bytes(fragment.length.into()));
-    let first = wanted.start / BLOCK_BYTES;
-    let start = first * BLOCK_BYTES;
-    let end = wanted.end.next_multiple_of(BLOCK_BYTES).min(length);
+    let Range { start, end } = blocks_around(fragment, wanted);
     let table_at = place.offset + HEADER_BYTES as u64;
     // Checksums and data are adjacent, so a read from the first block on takes one call.
-    let mut bytes = buffers.take(table + end - start);
-    if first == 0 {
+    let mut bytes = Buffer::take(table + end - start);
+    if start == 0 {
         fill(&mut bytes, table_at)?;
     } else {
         let (checksums, data) = bytes.split_at_mut(table);
         fill(checksums, table_at)?;
         fill(data, table_at + (table + start) as u64)?;
     }
-    if !fragment.verifies(&bytes[..table], first, &bytes[table..]) {
-        return Ok(None);
+    let mut blocks = bytes.freeze();
+    let checksums = blocks.split_to(table);
+    Ok(verified(fragment, &checksums, &blocks, wanted))
+}
+
+/// `wanted` of a fragment's data, out of its record in memory. None if the bytes don't verify.
+fn cut_verified(record: &Bytes, fragment: &Fragment, wanted: &Range<usize>) -> Option<Bytes> {
+    let data_at = HEADER_BYTES + index_of(checksum_bytes(fragment.length.into()));
+    let blocks = record.get(data_at..)?.get(blocks_around(fragment, wanted))?;
+    verified(fragment, &record[HEADER_BYTES..data_at], &record.slice_ref(blocks), wanted)
+}
+
+/// The bytes of the whole blocks that hold `wanted`.
+fn blocks_around(fragment: &Fragment, wanted: &Range<usize>) -> Range<usize> {
+    let end = wanted.end.next_multiple_of(BLOCK_BYTES).min(fragment.length as usize);
+    wanted.start / BLOCK_BYTES * BLOCK_BYTES..end
+}
+
+/// `wanted`, if the blocks around it match the fragment's checksums.
+fn verified(fragment: &Fragment, checksums: &[u8], blocks: &Bytes, wanted: &Range<usize>) -> Option<Bytes> {
+    if !fragment.verifies(checksums, wanted.start / BLOCK_BYTES, blocks) {
+        return None;
     }
     metrics::counter!(telemetry::READ_BYTES).increment(wanted.len() as u64);
-    let from = table + wanted.start - start;
-    Ok(Some(bytes.freeze().slice(from..from + wanted.len())))
+    let from = wanted.start % BLOCK_BYTES;
+    Some(blocks.slice(from..from + wanted.len()))
 }
 
 /// Reads a part of one fragment if that takes no waiting, and all is as it should be.
@@ -99,7 +125,7 @@ fn read_cached(
     let place = *row.places.get(number)?;
     let file = core.files.get_open(place.segment)?;
     let fill = |buffer: &mut [u8], offset| file.read_cached_at(buffer, offset).then_some(()).ok_or(());
-    read_verified(&core.read_buffers, fill, place, &fragment_of(blob, row, number), wanted).ok()?
+    read_verified(fill, place, &fragment_of(blob, row, number), wanted).ok()?
 }
 
 /// Reads a part of one fragment, looking the blob up again if its bytes aren't where they were.
@@ -116,7 +142,7 @@ fn read_piece(
         let fragment = fragment_of(blob, row, number);
         let read = core.files.get(place.segment).and_then(|file| {
             let fill = |buffer: &mut [u8], offset| file.read_exact_at(buffer, offset);
-            read_verified(&core.read_buffers, fill, place, &fragment, wanted)
+            read_verified(fill, place, &fragment, wanted)
         });
         // Perhaps the blob was moved or deleted meanwhile.
         reason = match read {
@@ -194,6 +220,7 @@ struct Reading {
     row: BlobRow,
     next: u64,
     end: u64,
+    direct: Option<DirectRead>,
     is_prefetched: bool,
     priority: Priority,
 }
@@ -205,20 +232,24 @@ impl Reading {
         let number = index_of(self.next) / FRAGMENT_BYTES;
         let base = (number * FRAGMENT_BYTES) as u64;
         let wanted = index_of(self.next - base)..index_of(self.end - base).min(FRAGMENT_BYTES);
+        if let Some(direct) = &mut self.direct {
+            let fragment = fragment_of(self.blob, &self.row, number);
+            match direct.next_record().await.and_then(|record| cut_verified(&record, &fragment, &wanted)) {
+                Some(bytes) => return Ok(self.after(bytes)),
+                None => self.direct = None,
+            }
+        }
         if let Some(bytes) = read_cached(&self.core, self.blob, &self.row, number, &wanted) {
             return Ok(self.after(bytes));
         }
-        let left = index_of(self.end).div_ceil(FRAGMENT_BYTES) - number;
         let mut budget = None;
         if !std::mem::replace(&mut self.is_prefetched, true) {
-            self.core.clients.add(left);
-            self.core.clients.attribute(left, self.priority);
+            let left = self.count_as_load();
             if left > 1 {
-                let count = u32::try_from(left).unwrap_or(u32::MAX).min(PREFETCHED_MAX);
-                budget = Some(self.reads.prefetched.clone().acquire_many_owned(count).await.map_err(closed)?);
+                budget = Some(self.reads.budget(left).await?);
             }
         }
-        let thread = self.reads.threads.clone().acquire_owned().await.map_err(closed)?;
+        let thread = self.reads.thread().await?;
         blocking(move || {
             // Most of a fragment may come before the range.
             let first = number + usize::from(wanted.start >= BLOCK_BYTES);
@@ -238,6 +269,14 @@ impl Reading {
             Ok(self.after(bytes?))
         })
         .await?
+    }
+
+    /// Notes that the remaining fragments come from the disk, and returns their number.
+    fn count_as_load(&self) -> usize {
+        let left = index_of(self.end).div_ceil(FRAGMENT_BYTES) - index_of(self.next) / FRAGMENT_BYTES;
+        self.core.clients.add(left);
+        self.core.clients.attribute(left, self.priority);
+        left
     }
 
     /// The piece that was read, and what is left to read.
@@ -264,6 +303,7 @@ pub(crate) async fn get(
     }
     let (priority, began) = (Priority::current(), Instant::now());
     let reading = Reading {
+        direct: DirectRead::start(core, reads, &row, range.first..range.last + 1).await,
         core: core.clone(),
         reads: reads.clone(),
         blob,
@@ -273,6 +313,9 @@ pub(crate) async fn get(
         is_prefetched: false,
         priority,
     };
+    if reading.direct.is_some() {
+        reading.count_as_load();
+    }
     let (first, rest) = reading.piece().await?;
     core.clients.hold_back(began, priority).await;
     let rest = stream::unfold(rest, |rest| async move {

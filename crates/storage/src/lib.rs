@@ -13,11 +13,11 @@
 //! **Architecture Invariant:** bytes are returned only if their checksum, which covers the blob's name and the
 //! block's number, verifies.
 
-mod buffers;
 mod client_load;
 mod commit;
 mod core;
 pub mod datadir;
+mod direct_read;
 mod disks;
 mod fence;
 mod files;

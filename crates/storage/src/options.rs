@@ -27,7 +27,8 @@ pub struct StorageOptions {
     pub buffer_bytes: u64,
     /// How many reads of the disk run at once.
     pub reads_max: usize,
-    /// How many writes of blobs run at once. A disk that hangs keeps no more threads than these and `reads_max` together.
+    /// How many writes of blobs run at once, each with a buffer of up to 2.5 MiB.
+    /// A disk that hangs keeps no more threads than these and `reads_max` together.
     pub writes_max: usize,
     /// How many sealed segment files stay open.
     pub open_files_max: usize,
@@ -77,6 +78,12 @@ impl StorageOptions {
         }
     }
 
+    /// Runs and ranges of at least this size bypass the page cache. Padding such a run takes at most 2 % of its size. The
+    /// tiny segments of simulations scale it down.
+    pub(crate) fn direct_bytes_min(&self) -> u64 {
+        (self.segment_bytes / 16).clamp(48 << 10, 192 << 10)
+    }
+
     /// The part of the free space that uploads can't count on.
     pub(crate) fn reserved_bytes(&self, space: DiskSpace) -> u64 {
         // A file grows by steps, and keeps a reserve for deletions behind them.
@@ -96,7 +103,7 @@ impl Default for StorageOptions {
             free_space: FreeSpace::Proportional,
             buffer_bytes: 256 * MIB,
             reads_max: 64,
-            writes_max: 64,
+            writes_max: 4,
             open_files_max: 128,
             put_time_max: Duration::from_secs(600),
             maintenance_bytes_per_second: 16 * MIB,

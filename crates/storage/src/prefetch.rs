@@ -16,21 +16,23 @@ const GAP_BYTES_MAX: u64 = 64 << 10;
 
 /// Bytes of a segment that are read at once.
 #[derive(Debug, PartialEq, Eq)]
-struct Extent {
-    segment: u64,
-    bytes: Range<u64>,
+pub(crate) struct Extent {
+    pub(crate) segment: u64,
+    pub(crate) bytes: Range<u64>,
+    /// Where the blob's records start.
+    pub(crate) records: Vec<u64>,
 }
 
 /// Where the blob's bytes are, from the start of fragment `first` up to byte `end`.
-fn extents(row: &BlobRow, first: usize, end: u64) -> Vec<Extent> {
+pub(crate) fn extents(row: &BlobRow, first: usize, end: u64) -> Vec<Extent> {
     let mut extents: Vec<Extent> = Vec::new();
     for (number, place) in row.places.iter().enumerate().skip(first) {
         let wanted = end.saturating_sub((number * FRAGMENT_BYTES) as u64);
         if wanted == 0 {
             break;
         }
-        let data_bytes = wanted.next_multiple_of(BLOCK_BYTES as u64).min(row.data_bytes(number));
-        let bytes = place.offset..place.offset + fragment_bytes(data_bytes);
+        let unwanted = row.data_bytes(number).saturating_sub(wanted.next_multiple_of(BLOCK_BYTES as u64));
+        let bytes = place.offset..place.offset + fragment_bytes(row.data_bytes(number)) - unwanted;
         match extents.last_mut() {
             Some(last)
                 if last.segment == place.segment
@@ -38,8 +40,9 @@ fn extents(row: &BlobRow, first: usize, end: u64) -> Vec<Extent> {
                     && bytes.end - last.bytes.start <= EXTENT_BYTES_MAX =>
             {
                 last.bytes.end = bytes.end;
+                last.records.push(place.offset);
             }
-            _ => extents.push(Extent { segment: place.segment, bytes }),
+            _ => extents.push(Extent { segment: place.segment, bytes, records: vec![place.offset] }),
         }
     }
     extents
@@ -55,7 +58,7 @@ impl Prefetch {
     /// Starts reading from fragment `first` up to byte `end` of a blob. Errors are left to the read that follows.
     pub(crate) fn start(core: &Core, row: &BlobRow, first: usize, end: u64) -> Option<Prefetch> {
         let mut started = None;
-        for Extent { segment, bytes } in extents(row, first, end) {
+        for Extent { segment, bytes, .. } in extents(row, first, end) {
             let file = core.files.get(segment).ok()?;
             // Linux silently cuts the advice to the device's largest request, and skips what it is already reading.
             for start in bytes.clone().step_by(FRAGMENT_BYTES) {
@@ -88,10 +91,14 @@ mod tests {
     #[test]
     fn a_contiguous_shard_takes_two_reads_and_a_range_ends_with_its_last_block() {
         let (row, record) = (row(8 * DATA + 100, (0..9).map(|at| (1, at))), fragment_bytes(DATA));
-        let extent = |bytes| Extent { segment: 1, bytes };
+        let extent = |bytes: Range<u64>| Extent {
+            segment: 1,
+            records: bytes.clone().step_by(record.try_into().unwrap()).collect(),
+            bytes,
+        };
         let whole = [0..4 * record, 4 * record..8 * record + fragment_bytes(100)];
         assert_eq!(extents(&row, 0, row.length), whole.map(extent));
-        let part = extent(record..2 * record + fragment_bytes(BLOCK_BYTES as u64));
+        let part = extent(record..3 * record - 3 * BLOCK_BYTES as u64);
         assert_eq!(extents(&row, 1, 2 * DATA + 1), [part]);
     }
 

@@ -14,10 +14,12 @@ use futures::StreamExt as _;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 
-/// A blob of at most this size is written by the committer: a thread hand-over would cost more than the write.
-const SMALL_BYTES_MAX: u64 = 128 << 10;
+/// A blob of at most this size is written by the committer, together with others. That saves a thread hand-over, but delays the
+/// next sync. The shards of an object of 1 MiB fit.
+const SMALL_BYTES_MAX: u64 = 576 << 10;
 /// The most fragments that wait for the next one. With it, a run holds a shard of 2 MiB and its trailer.
 const HELD_MAX: usize = 8;
 /// So many puts may gather a run at once, in 32 MiB. Others write their fragments one by one.
@@ -30,7 +32,6 @@ const GATHER_TIME: Duration = Duration::from_millis(500);
 pub(crate) struct PutLimits {
     /// One permit for each put that may have a fragment in memory.
     buffers: Arc<Semaphore>,
-    buffers_max: usize,
     /// One permit for each put that may hold further ones.
     runs: Arc<Semaphore>,
     /// One permit for each thread that may write.
@@ -40,17 +41,12 @@ pub(crate) struct PutLimits {
 impl PutLimits {
     pub(crate) fn new(options: &StorageOptions) -> PutLimits {
         let buffers = permits(usize::try_from(options.buffer_bytes).unwrap_or(usize::MAX) / FRAGMENT_BYTES);
-        let buffers_max = buffers.available_permits();
-        let runs = permits((buffers_max / HELD_MAX).min(RUNS_MAX));
-        PutLimits { buffers, buffers_max, runs, writes: permits(options.writes_max) }
+        let runs = permits((buffers.available_permits() / HELD_MAX).min(RUNS_MAX));
+        PutLimits { buffers, runs, writes: permits(options.writes_max) }
     }
 
-    /// Memory for a run, and when to stop waiting for it to fill. A replica that is alone gets none: it is contiguous anyway,
-    /// and its client's next bytes are hashed while it is written. A shard is complete before it is sent.
-    fn lease(&self, kind: PutKind) -> Option<(OwnedSemaphorePermit, Instant)> {
-        if matches!(kind, PutKind::Replica(_)) && self.buffers.available_permits() + 1 == self.buffers_max {
-            return None;
-        }
+    /// Memory for a run, and when to stop waiting for it to fill.
+    fn lease(&self) -> Option<(OwnedSemaphorePermit, Instant)> {
         Some((self.runs.clone().try_acquire_owned().ok()?, Instant::now() + GATHER_TIME))
     }
 }
@@ -60,6 +56,22 @@ impl PutLimits {
 struct Run {
     fragments: Vec<Pieces>,
     lease: Option<(OwnedSemaphorePermit, Instant)>,
+}
+
+/// A put's write. One run may be on its way to the disk while the next one arrives.
+enum Writer {
+    Idle(Box<Write>),
+    /// The job owns the write: if the put is dropped, the write is cleaned up after the job, not during.
+    Busy(JoinHandle<Result<Box<Write>, StorageError>>),
+}
+
+impl Writer {
+    async fn wait(self) -> Result<Box<Write>, StorageError> {
+        match self {
+            Writer::Idle(write) => Ok(write),
+            Writer::Busy(job) => job.await?,
+        }
+    }
 }
 
 /// What a put needs of its store.
@@ -100,9 +112,10 @@ impl Putter<'_> {
             write = self.receive(blob, kind, body) => write,
             () = tokio::time::sleep(self.core.options.put_time_max) => Err(StorageError::Aborted),
         }?;
-        let length = small.as_ref().map_or(write.length, |small| small.bytes.len() as u64);
+        let unwritten = small.as_ref().map_or(&[][..], |small| &small.fragments);
+        let length = write.length + unwritten.iter().map(|data| data.len() as u64).sum::<u64>();
         let (priority, began) = (Priority::current(), Instant::now());
-        self.core.clients.attribute(write.fragments().len().max(1), priority);
+        self.core.clients.attribute(write.fragments().len() + unwritten.len(), priority);
         self.commit(write, small).await?;
         self.core.clients.hold_back(began, priority).await;
         Ok(length)
@@ -148,7 +161,7 @@ impl Putter<'_> {
         let permit = self.limits.buffers.clone().acquire_owned().await.map_err(closed)?;
         let id = self.core.random.u64();
         let requests = self.committer.requests().clone();
-        let mut write = Box::new(Write::new(blob, kind, id, requests, &self.core.writes));
+        let mut write = Writer::Idle(Box::new(Write::new(blob, kind, id, requests, &self.core.writes)));
         let (mut run, mut buffer) = (Run::default(), Pieces::default());
         let mut total = 0_u64;
         loop {
@@ -169,7 +182,13 @@ impl Putter<'_> {
             while !piece.is_empty() {
                 if buffer.len() == FRAGMENT_BYTES {
                     run.fragments.push(std::mem::take(&mut buffer));
-                    run.lease = run.lease.or_else(|| self.limits.lease(kind));
+                    if run.lease.is_none() {
+                        // A second lease must not cost another put its first.
+                        if self.limits.runs.available_permits() <= RUNS_MAX / 2 {
+                            write = Writer::Idle(write.wait().await?);
+                        }
+                        run.lease = self.limits.lease();
+                    }
                     if run.lease.is_none() || run.fragments.len() > HELD_MAX {
                         write = self.flush(write, std::mem::take(&mut run), FragmentKind::Inner).await?;
                     }
@@ -178,30 +197,28 @@ impl Putter<'_> {
                 buffer.push(piece.split_to(count));
             }
         }
-        if total <= SMALL_BYTES_MAX {
-            return Ok((write, Some(SmallBlob { bytes: buffer, _buffer: permit })));
-        }
         run.fragments.push(buffer);
-        write = self.flush(write, run, FragmentKind::Last).await?;
+        let write = write.wait().await?;
+        if total <= SMALL_BYTES_MAX {
+            let memory = (permit, run.lease.map(|(lease, _)| lease));
+            return Ok((write, Some(SmallBlob { fragments: run.fragments, _memory: memory })));
+        }
+        let write = self.flush(Writer::Idle(write), run, FragmentKind::Last).await?.wait().await?;
         debug_assert_eq!(write.phase, Phase::Complete);
         Ok((write, None))
     }
 
-    /// Writes a run, whose final fragment is of the kind `end`.
-    async fn flush(
-        self,
-        mut write: Box<Write>,
-        run: Run,
-        end: FragmentKind,
-    ) -> Result<Box<Write>, StorageError> {
-        let core = self.core.clone();
+    /// Starts writing a run, whose final fragment is of the kind `end`.
+    async fn flush(self, writer: Writer, run: Run, end: FragmentKind) -> Result<Writer, StorageError> {
+        let (core, mut write) = (self.core.clone(), writer.wait().await?);
         let permit = self.limits.writes.clone().acquire_owned().await.map_err(closed)?;
-        // The job owns the write: if this future is dropped, the write is cleaned up after the job, not during.
-        blocking(move || {
+        let has_lease = run.lease.is_some();
+        let writer = Writer::Busy(esker_env::spawn_blocking(move || {
             let _permits = (permit, run.lease);
             write.append_run(&core, &run.fragments, end)?;
             Ok(write)
-        })
-        .await?
+        }));
+        // Without a lease, the run occupies the memory that the next fragment needs.
+        Ok(if has_lease { writer } else { Writer::Idle(writer.wait().await?) })
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::disk::Allocation;
 use crate::file_system::Margin;
-use rustix::fs::{Advice, FallocateFlags, SeekFrom, StatFs, major, minor};
+use rustix::fs::{Advice, FallocateFlags, Mode, OFlags, SeekFrom, StatFs, major, minor};
 use rustix::io::{Errno, ReadWriteFlags};
 use rustix::process::{DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setrlimit};
 use std::fs::File;
@@ -11,7 +11,9 @@ use std::num::NonZero;
 use std::ops::Range;
 use std::os::fd::AsRawFd as _;
 use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::SocketAddr;
+use std::path::Path;
 
 const NO_RESERVATIONS: &str = "the file system can't reserve space for files, as Esker needs it to survive a full disk. Use a \
                                local one, such as ext4 or XFS";
@@ -30,6 +32,10 @@ const WITHOUT_RESERVATIONS: &[(u32, &str)] = &[
     (0x00c3_6400, "Ceph"),
 ];
 
+/// ext4 and XFS. Their inode lock keeps buffered writes out during a direct one, so no cached page that overlaps it can become
+/// dirty, and the kernel can always drop it. Other file systems refuse direct IO, emulate it, or promise less.
+const WITH_DIRECT_IO: [i64; 2] = [0xef53, 0x5846_5342];
+
 /// None if the file system keeps reservations.
 pub(crate) fn margin(file_system: &StatFs) -> Option<Margin> {
     margin_of_type(file_system.f_type)
@@ -47,7 +53,26 @@ pub(crate) fn block_bytes(file_system: &StatFs) -> u64 {
 
 /// Updating access times would turn reads into writes. Only the owner of the file may turn that off.
 pub(crate) fn skip_access_times(file: &File) {
-    let _ = rustix::fs::fcntl_setfl(file, rustix::fs::OFlags::NOATIME);
+    let _ = rustix::fs::fcntl_setfl(file, OFlags::NOATIME);
+}
+
+/// Opens `file` again with `O_DIRECT`, if its file system is suitable and `path` still leads to it.
+pub(crate) fn reopen_direct(file: &File, path: &Path) -> Option<File> {
+    if !WITH_DIRECT_IO.contains(&rustix::fs::fstatfs(file).ok()?.f_type) {
+        return None;
+    }
+    let kept = rustix::fs::fcntl_getfl(file).ok()? & (OFlags::RWMODE | OFlags::NOATIME);
+    let direct =
+        File::from(rustix::fs::open(path, kept | OFlags::DIRECT | OFlags::CLOEXEC, Mode::empty()).ok()?);
+    let identity = |file: &File| file.metadata().ok().map(|found| (found.dev(), found.ino()));
+    (identity(file)? == identity(&direct)?).then_some(direct)
+}
+
+/// Asks for transparent huge pages. The memory works without them.
+#[allow(unsafe_code, reason = "madvise has no safe wrapper")]
+pub(crate) fn use_huge_pages(memory: &mut [u8]) {
+    // SAFETY: the range is ours, and this advice does not change its contents.
+    unsafe { libc::madvise(memory.as_mut_ptr().cast(), memory.len(), libc::MADV_HUGEPAGE) };
 }
 
 /// preadv2(2) with `RWF_NOWAIT`. File systems that don't know it say so, which is a "no" as well.

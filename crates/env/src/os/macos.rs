@@ -10,6 +10,7 @@ use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 pub(crate) use emulated::allocate;
@@ -28,6 +29,12 @@ pub(crate) fn block_bytes(file_system: &StatFs) -> u64 {
 }
 
 pub(crate) fn skip_access_times(_: &File) {}
+
+pub(crate) fn reopen_direct(_: &File, _: &Path) -> Option<File> {
+    None
+}
+
+pub(crate) fn use_huge_pages(_: &mut [u8]) {}
 
 pub(crate) fn read_cached_at(_: &File, _: &mut [u8], _: u64) -> bool {
     false

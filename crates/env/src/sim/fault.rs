@@ -41,6 +41,10 @@ impl Faults {
         self.armed.clear();
     }
 
+    pub(super) fn is_armed(&self, operation: DiskOperation) -> bool {
+        self.armed.iter().any(|(_, fault)| fault.operation == operation)
+    }
+
     /// Counts an operation on a path, and fails it if a fault is due.
     pub(super) fn check(&mut self, operation: DiskOperation, path: &Path) -> io::Result<()> {
         let mut due = None;

@@ -3,10 +3,12 @@
 use super::inode::{Change, Inode};
 use super::names::InodeId;
 use super::{SimDisk, State};
+use crate::buffer::PAGE_BYTES;
 use crate::disk::{Allocation, DiskFile, OpenMode};
 use crate::error::{DiskError, DiskOperation, DiskResult};
 use crate::random::Random as _;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug)]
@@ -101,6 +103,16 @@ impl State {
     }
 }
 
+/// A real disk would hide this mistake by falling back to its cache.
+fn assert_aligned(bytes: &[u8], offset: u64) {
+    let all = [bytes.as_ptr().addr() as u64, bytes.len() as u64, offset];
+    assert!(all.iter().all(|it| it.is_multiple_of(PAGE_BYTES as u64)), "unaligned direct IO: {all:?}");
+}
+
+fn pages(bytes: Range<u64>) -> Range<u64> {
+    bytes.start / PAGE_BYTES as u64..bytes.end.div_ceil(PAGE_BYTES as u64)
+}
+
 impl DiskFile for SimFile {
     fn path(&self) -> &Path {
         &self.path
@@ -121,6 +133,41 @@ impl DiskFile for SimFile {
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], offset: u64) -> DiskResult<()> {
         let bytes: Vec<u8> = parts.iter().flat_map(|part| part.iter().copied()).collect();
         self.with(DiskOperation::Write, |state, id| state.write(&self.path, id, offset, bytes))
+    }
+
+    fn read_direct_at(&self, buffer: &mut [u8], offset: u64) -> DiskResult<usize> {
+        assert_aligned(buffer, offset);
+        self.read_at(buffer, offset).inspect(|_| self.disk.lock().counters.direct_reads += 1)
+    }
+
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()> {
+        assert_aligned(bytes, offset);
+        self.disk.lock().counters.direct_writes += 1;
+        self.evict(offset..offset + bytes.len() as u64);
+        // The drive's own cache may lose or tear it like any other write.
+        self.write_at(bytes, offset)
+    }
+
+    fn read_cached_at(&self, buffer: &mut [u8], offset: u64) -> bool {
+        let mut state = self.disk.lock();
+        !state.faults.is_armed(DiskOperation::Read)
+            && state.inode(self.inode).is_ok_and(|inode| {
+                pages(offset..offset + buffer.len() as u64).all(|page| inode.cached_pages.contains(&page))
+                    && inode.current.read(buffer, offset) == buffer.len()
+            })
+    }
+
+    fn prefetch(&self, range: Range<u64>) {
+        if let Ok(inode) = self.disk.lock().inode(self.inode) {
+            inode.cached_pages.extend(pages(range.start..range.end.min(inode.current.len())));
+        }
+    }
+
+    fn evict(&self, range: Range<u64>) {
+        let evicted = pages(range);
+        if let Ok(inode) = self.disk.lock().inode(self.inode) {
+            inode.cached_pages.retain(|page| !evicted.contains(page));
+        }
     }
 
     fn len(&self) -> DiskResult<u64> {

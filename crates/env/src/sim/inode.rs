@@ -3,6 +3,7 @@
 use super::bytes::SparseBytes;
 use super::power::Temper;
 use crate::random::Random;
+use std::collections::BTreeSet;
 
 /// A file without its name.
 #[derive(Debug, Clone, Default)]
@@ -13,6 +14,8 @@ pub(super) struct Inode {
     pub(super) durable: SparseBytes,
     /// What was done to `current` since it was last the same as `durable`, in order.
     pending: Vec<Change>,
+    /// The pages that can be read without waiting. Only prefetching adds any, so that most reads take the slow path.
+    pub(super) cached_pages: BTreeSet<u64>,
     /// How many handles are open; a file without a name lives as long as it has some.
     pub(super) handles: u64,
 }

@@ -76,6 +76,10 @@ pub struct SimCounters {
     pub reads: u64,
     /// Writes, a vectored one counting as one.
     pub writes: u64,
+    /// The reads that were direct.
+    pub direct_reads: u64,
+    /// The writes that were direct.
+    pub direct_writes: u64,
     /// Bytes written.
     pub written_bytes: u64,
     /// Syncs of files that succeeded.

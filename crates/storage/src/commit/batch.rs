@@ -1,10 +1,11 @@
 //! A group commit: records written, one fdatasync for each segment touched, one commit of the index, answers.
 
+use super::append::append;
 use super::request::{Abandoned, Reply};
 use super::{Move, Phase, PutOutcome, Retraction, SmallBlob, Write};
 use crate::core::Core;
 use crate::format::record::HEADER_BYTES;
-use crate::format::{Record, Tombstone};
+use crate::format::{FragmentKind, Record, Tombstone};
 use crate::index::{BlobRow, Changes, Location};
 use crate::log::{OpenSegment, Pin, Purpose, storage_error};
 use crate::telemetry;
@@ -26,6 +27,9 @@ pub(super) enum Horizon {
 pub(super) struct CommitBatch<'a> {
     core: &'a Core,
     changes: Changes<'a>,
+    /// Consecutive small puts of one purpose, which will share a write, and their data.
+    small_puts: Vec<(Box<Write>, Reply<PutOutcome>)>,
+    small_blobs: Vec<SmallBlob>,
     /// Segments to sync.
     touched: BTreeMap<u64, Arc<OpenSegment>>,
     /// Held until the index is committed.
@@ -47,9 +51,9 @@ enum Answer {
 
 impl<'a> CommitBatch<'a> {
     pub(super) fn new(core: &'a Core) -> CommitBatch<'a> {
-        let (touched, pins) = (BTreeMap::new(), Vec::new());
+        let (small_puts, small_blobs, touched, pins, answers, dead) = Default::default();
         let changes = Changes::new(&core.index);
-        CommitBatch { core, changes, touched, pins, answers: Vec::new(), dead: Vec::new() }
+        CommitBatch { core, changes, small_puts, small_blobs, touched, pins, answers, dead }
     }
 
     pub(super) fn changes(&self) -> &Changes<'a> {
@@ -82,10 +86,32 @@ impl<'a> CommitBatch<'a> {
         self.answers.push(Answer::Fenced(reply));
     }
 
-    pub(super) fn put_small(&mut self, mut write: Box<Write>, data: &SmallBlob, reply: Reply<PutOutcome>) {
-        match write.append_only(self.core, &data.bytes) {
-            Ok(()) => self.put(write, None, reply),
-            Err(error) => refuse(reply, error),
+    pub(super) fn put_small(&mut self, write: Box<Write>, data: SmallBlob, reply: Reply<PutOutcome>) {
+        if self.small_puts.last().is_some_and(|(last, _)| last.purpose() != write.purpose()) {
+            self.write_small();
+        }
+        self.small_puts.push((write, reply));
+        self.small_blobs.push(data);
+    }
+
+    /// Writes the small puts that have gathered. This must precede any other request, to keep their order.
+    pub(super) fn write_small(&mut self) {
+        let (mut puts, blobs) = (std::mem::take(&mut self.small_puts), std::mem::take(&mut self.small_blobs));
+        let Some(purpose) = puts.first().map(|(write, _)| write.purpose()) else { return };
+        let mut fragments = Vec::new();
+        for ((write, _), blob) in puts.iter().zip(&blobs) {
+            fragments.extend(write.next_fragments(&blob.fragments, FragmentKind::Last));
+        }
+        let mut current = 0;
+        let written = append(self.core, purpose, &fragments, |fragment, slot| {
+            puts[current].0.place(fragment, slot);
+            current += usize::from(fragment.kind == FragmentKind::Last);
+        });
+        for (write, reply) in puts {
+            match &written {
+                Ok(()) => self.put(write, None, reply),
+                Err(error) => refuse(reply, error.clone()),
+            }
         }
     }
 
@@ -182,17 +208,14 @@ impl<'a> CommitBatch<'a> {
     }
 
     /// Makes it all durable, in this order: records, index, answers.
-    pub(super) fn finish(self) {
+    pub(super) fn finish(mut self) {
+        self.write_small();
         let core = self.core;
         metrics::histogram!(telemetry::BATCH_REQUESTS)
             .record(f64::from(u32::try_from(self.answers.len()).unwrap_or(u32::MAX)));
-        let mut evictable = Vec::new();
         let result = core.check_writable().and_then(|()| {
             for segment in self.touched.values() {
-                let written = segment.page_cache().written();
                 core.sync_file(&*segment.file)?;
-                let bulk = segment.page_cache().synced(written, core.clock.monotonic());
-                evictable.extend(bulk.map(|range| (&segment.file, range)));
             }
             core.adopt_new_segments();
             // After a failed commit nobody knows what the index holds; the segments do, on the next start.
@@ -207,7 +230,6 @@ impl<'a> CommitBatch<'a> {
         drop(self.pins);
         if result.is_ok() {
             core.punch(&self.dead);
-            evictable.into_iter().for_each(|(file, range)| file.evict(range));
         }
     }
 }

@@ -3,6 +3,7 @@
 //! **Architecture Invariant:** only the committer changes the index. So a put, a delete and a move of the same blob
 //! are ordered, and a tombstone's space is reserved after that of every copy of what it buries.
 
+mod append;
 mod batch;
 mod exclusive;
 mod request;

@@ -57,7 +57,7 @@ pub(crate) enum Request {
     /// Make a complete write durable and part of the index. `replaces` names an older write that may be
     /// replaced, because it was found to be damaged.
     Put { write: Box<Write>, replaces: Option<u64>, reply: Reply<PutOutcome> },
-    /// Write the only fragment of a small blob, and continue as for [`Request::Put`].
+    /// Write the fragments of a small blob, and continue as for [`Request::Put`].
     PutSmall { write: Box<Write>, data: SmallBlob, reply: Reply<PutOutcome> },
     /// A put was given up before it was settled.
     Forget(Box<Abandoned>),
@@ -80,12 +80,12 @@ pub(crate) enum Request {
     Close { reply: Reply<()> },
 }
 
-/// All bytes of a blob that is not written yet.
+/// The fragments of a blob that are not written yet, up to its last.
 #[derive(Debug)]
 pub(crate) struct SmallBlob {
-    pub(crate) bytes: Pieces,
+    pub(crate) fragments: Vec<Pieces>,
     /// Bounds the memory of such requests, whose callers may be gone.
-    pub(crate) _buffer: OwnedSemaphorePermit,
+    pub(crate) _memory: (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>),
 }
 
 /// What became of a complete write.

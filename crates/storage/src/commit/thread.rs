@@ -145,9 +145,12 @@ fn handle<'a>(
     batch: &mut CommitBatch<'a>,
     request: Request,
 ) -> Next {
+    if !matches!(request, Request::PutSmall { .. }) {
+        batch.write_small();
+    }
     match request {
         Request::Put { write, replaces, reply } => batch.put(write, replaces, reply),
-        Request::PutSmall { write, data, reply } => batch.put_small(write, &data, reply),
+        Request::PutSmall { write, data, reply } => batch.put_small(write, data, reply),
         Request::Forget(abandoned) => batch.forget(*abandoned),
         Request::Delete { blobs, reply } => batch.delete(&blobs, reply),
         Request::Moved { moves, reply } => batch.moved(moves, reply),

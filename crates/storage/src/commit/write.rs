@@ -1,17 +1,17 @@
 //! A put in progress: the fragments written so far, and what becomes of them if it is given up.
 
+use super::append::append;
 use super::request::Abandoned;
 use super::{Request, Requests, Retraction};
 use crate::core::Core;
-use crate::format::record::fragment_bytes;
-use crate::format::{FRAGMENT_BYTES, Fragment, FragmentKind, Record};
+use crate::format::{FRAGMENT_BYTES, Fragment, FragmentKind};
 use crate::index::{BlobRow, Location};
-use crate::log::{Pin, Purpose, storage_error};
+use crate::log::{Pin, Purpose, Slot};
 use crate::pieces::Pieces;
 use esker_rpc::{Headroom, PutKind, StorageError};
 use esker_types::BlobId;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError};
 
 /// How far a put has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,13 +55,6 @@ impl Drop for WriteToken {
     }
 }
 
-/// A fragment that is ready to be written.
-struct Encoded<'a> {
-    fragment: Fragment,
-    checksums: Vec<u8>,
-    data: Vec<&'a [u8]>,
-}
-
 /// A put in progress. Dropping it before it is settled makes the blob not exist.
 #[derive(Debug)]
 pub(crate) struct Write {
@@ -90,74 +83,45 @@ impl Write {
         run: &[Pieces],
         end: FragmentKind,
     ) -> Result<(), StorageError> {
-        let encoded = run.iter().enumerate().map(|(at, data)| {
-            let kind = if at + 1 == run.len() { end } else { FragmentKind::Inner };
-            self.encode(self.places.len() + at, kind, data)
-        });
-        let encoded = encoded.collect::<Result<Vec<_>, _>>()?;
-        let alone = core.appending.lock().unwrap_or_else(PoisonError::into_inner);
-        let written = encoded.iter().try_fold(0, |_, fragment| self.append(core, fragment))?;
-        drop(alone);
-        // A shard arrives at once, and its sync follows. Starting earlier would leave a tail, which takes a request of its own.
-        if !matches!((self.kind, end), (PutKind::Shard(_), FragmentKind::Last)) {
-            self.start_writeback(written);
-        }
-        Ok(())
+        let fragments: Vec<_> = self.next_fragments(run, end).collect();
+        append(core, self.purpose(), &fragments, |fragment, slot| self.place(fragment, slot))
     }
 
-    /// Writes a blob's only fragment, without waiting for the runs of others.
-    pub(crate) fn append_only(&mut self, core: &Core, data: &Pieces) -> Result<(), StorageError> {
-        let written = self.append(core, &self.encode(0, FragmentKind::Last, data)?)?;
-        self.start_writeback(written);
-        Ok(())
-    }
-
-    fn start_writeback(&self, end: u64) {
-        if let Some(pin) = self.pins.last() {
-            pin.segment().start_writeback(end);
-        }
-    }
-
-    fn encode<'a>(
+    /// Describes the fragments that follow those already placed. A put's length is bounded, so the numbers fit.
+    pub(super) fn next_fragments<'a>(
         &self,
-        number: usize,
-        kind: FragmentKind,
-        data: &'a Pieces,
-    ) -> Result<Encoded<'a>, StorageError> {
-        let too_long = |_| StorageError::TooLong;
-        let fragment = Fragment {
-            blob: self.blob,
-            write: self.id,
-            number: u16::try_from(number).map_err(too_long)?,
-            kind,
-            length: u32::try_from(data.len()).map_err(too_long)?,
-        };
-        let data = data.slices();
-        Ok(Encoded { fragment, checksums: fragment.encode_checksums(&data), data })
+        run: &'a [Pieces],
+        end: FragmentKind,
+    ) -> impl Iterator<Item = (Fragment, &'a Pieces)> {
+        run.iter().enumerate().map(move |(at, data)| {
+            let fragment = Fragment {
+                blob: self.blob,
+                write: self.id,
+                number: u16::try_from(self.places.len() + at).unwrap_or(u16::MAX),
+                kind: if at + 1 == run.len() { end } else { FragmentKind::Inner },
+                length: u32::try_from(data.len()).unwrap_or(u32::MAX),
+            };
+            (fragment, data)
+        })
     }
 
-    /// Returns where the record ends in its segment.
-    fn append(&mut self, core: &Core, encoded: &Encoded<'_>) -> Result<u64, StorageError> {
-        core.check_writable()?;
-        core.clients.add(1);
-        let Encoded { fragment, checksums, data } = encoded;
-        let length = u64::from(fragment.length);
-        let purpose = match self.kind {
+    pub(super) fn purpose(&self) -> Purpose {
+        match self.kind {
             PutKind::Shard(Headroom::Background) => Purpose::Coding,
             PutKind::Shard(Headroom::Upload) | PutKind::Replica(_) => Purpose::Data,
-        };
-        let slot = core.log.reserve(purpose, fragment_bytes(length))?;
+        }
+    }
+
+    /// Notes where the next fragment is about to be written.
+    pub(super) fn place(&mut self, fragment: &Fragment, slot: Slot) {
         if fragment.kind == FragmentKind::Last {
             self.phase = Phase::Complete;
         }
-        let result = slot.write_cached(Record::Fragment(*fragment), checksums, data);
         self.places.push(Location { segment: slot.pin.segment().number, offset: slot.offset });
-        self.length += length;
+        self.length += u64::from(fragment.length);
         if !self.pins.iter().any(|pin| Arc::ptr_eq(pin.segment(), slot.pin.segment())) {
             self.pins.push(slot.pin);
         }
-        result.map_err(|error| storage_error(&error))?;
-        Ok(slot.offset + fragment_bytes(length))
     }
 
     /// The index row of the complete write.

@@ -1,10 +1,9 @@
 //! The append side: the open segment, where the next record goes, and the segments that wait to be sealed.
 //!
-//! Space is reserved under a lock and written outside it, so that concurrent streams interleave whole fragments.
+//! Space is reserved under a lock and written outside it, so that concurrent streams interleave whole runs.
 
 mod names;
 mod open_segment;
-mod page_cache;
 mod reserve;
 pub(crate) mod seal;
 

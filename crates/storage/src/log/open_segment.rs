@@ -1,11 +1,10 @@
 //! A segment that is written, and the reservations in it.
 
-use super::page_cache::PageCache;
 use crate::format::{Entry, Record, record::HEADER_BYTES};
 use esker_env::{DiskFile, DiskResult};
 use std::io::IoSlice;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// A segment without a footer.
 #[derive(Debug)]
@@ -15,25 +14,17 @@ pub(crate) struct OpenSegment {
     pub(crate) file: Arc<dyn DiskFile>,
     entries: Mutex<Vec<Entry>>,
     pins: AtomicUsize,
-    page_cache: Mutex<PageCache>,
 }
 
 impl OpenSegment {
     pub(crate) fn new(number: u64, salt: u64, file: Arc<dyn DiskFile>) -> OpenSegment {
-        let (entries, pins, page_cache) = Default::default();
-        OpenSegment { number, salt, file, entries, pins, page_cache }
+        let (entries, pins) = Default::default();
+        OpenSegment { number, salt, file, entries, pins }
     }
 
-    pub(crate) fn page_cache(&self) -> MutexGuard<'_, PageCache> {
-        self.page_cache.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Notes that records are written up to `end`, and starts them towards the disk. Blocks while the disk's queue is full.
-    pub(crate) fn start_writeback(&self, end: u64) {
-        let ready = self.page_cache().wrote(end);
-        if let Some(range) = ready {
-            self.file.start_writeback(range);
-        }
+    /// Notes records that were written, for the footer.
+    pub(crate) fn add_entries(&self, entries: &[Entry]) {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(entries);
     }
 
     /// The records written so far, by offset.
@@ -70,7 +61,7 @@ impl Drop for Pin {
     }
 }
 
-/// Space for one record.
+/// Space for one record, or for a run of them.
 #[derive(Debug)]
 pub(crate) struct Slot {
     pub(crate) pin: Pin,
@@ -80,20 +71,12 @@ pub(crate) struct Slot {
 impl Slot {
     /// Writes the record, with its data in these slices. After an error the space is lost, and holds anything.
     pub(crate) fn write(&self, record: Record, checksums: &[u8], data: &[&[u8]]) -> DiskResult<()> {
-        self.write_cached(record, checksums, data)?;
-        self.pin.segment().start_writeback(self.offset + record.bytes());
-        Ok(())
-    }
-
-    /// The same, but the caller [starts the writeback](OpenSegment::start_writeback), once for several records.
-    pub(crate) fn write_cached(&self, record: Record, checksums: &[u8], data: &[&[u8]]) -> DiskResult<()> {
         let segment = self.pin.segment();
         let header: [u8; HEADER_BYTES] = record.encode(segment.salt, self.offset);
         let parts: Vec<IoSlice<'_>> =
             [&header, checksums].iter().chain(data).map(|part| IoSlice::new(part)).collect();
         segment.file.write_vectored_at(&parts, self.offset)?;
-        let entry = Entry { record, offset: self.offset };
-        segment.entries.lock().unwrap_or_else(PoisonError::into_inner).push(entry);
+        segment.add_entries(&[Entry { record, offset: self.offset }]);
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use super::{
     Active, Log, LogState, OpenSegment, Pin, Purpose, RECORDS_MAX, Rolled, Slot, segment_path, storage_error,
 };
-use crate::format::{FILE_HEADER_BYTES, FileHeader};
+use crate::format::{ALIGN_BYTES, FILE_HEADER_BYTES, FileHeader};
 use crate::telemetry;
 use esker_env::{Allocation, DiskResult, DiskSpace, OpenMode, Permissions};
 use esker_kv::Reserve;
@@ -13,10 +13,22 @@ use std::sync::Arc;
 impl Log {
     /// Space for a record of `bytes`, a multiple of the alignment. Blocks on the disk now and then.
     pub(crate) fn reserve(&self, purpose: Purpose, bytes: u64) -> Result<Slot, StorageError> {
+        self.reserve_run(purpose, 1, bytes, ALIGN_BYTES)
+    }
+
+    /// Space for so many records with `bytes` in all, which starts at a multiple of `alignment`.
+    pub(crate) fn reserve_run(
+        &self,
+        purpose: Purpose,
+        records: u64,
+        bytes: u64,
+        alignment: u64,
+    ) -> Result<Slot, StorageError> {
         let mut state = self.state();
         let fits = |active: &Active| {
             active.records == 0
-                || active.records < RECORDS_MAX && active.cursor + bytes <= self.options.segment_bytes
+                || active.records + records <= RECORDS_MAX
+                    && active.cursor.next_multiple_of(alignment) + bytes <= self.options.segment_bytes
         };
         if !state.active.as_ref().is_some_and(fits) {
             match self.roll(&mut state, purpose) {
@@ -26,10 +38,10 @@ impl Log {
             }
         }
         let Some(active) = state.active.as_mut() else { return Err(StorageError::Full) };
-        self.grow(active, purpose, bytes)?;
-        let offset = active.cursor;
-        active.cursor += bytes;
-        active.records += 1;
+        let offset = active.cursor.next_multiple_of(alignment);
+        self.grow(active, purpose, offset + bytes - active.cursor)?;
+        active.cursor = offset + bytes;
+        active.records += records;
         Ok(Slot { pin: Pin::new(&active.segment), offset })
     }
 

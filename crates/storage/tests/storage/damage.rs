@@ -25,6 +25,7 @@ fn filled() -> (World, SimDisk) {
         store.delete(&[blob(50)]).await.unwrap();
         store.close().await.unwrap();
     });
+    assert!(disk.counters().direct_writes > 0);
     (world, disk)
 }
 

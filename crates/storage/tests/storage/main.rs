@@ -5,6 +5,7 @@ mod concurrency;
 mod contract;
 mod damage;
 mod datadir;
+mod direct;
 mod disks;
 mod fences;
 mod full;

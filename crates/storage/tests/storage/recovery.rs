@@ -181,17 +181,18 @@ fn a_reader_survives_deletion_and_compaction_or_ends_with_a_clean_error() {
         put(&store, 2, length).await;
         put(&store, 3, 300_000).await;
         let range = esker_types::ByteRange::whole(length).unwrap();
-        let mut moved = store.get(blob(1), range).await.unwrap();
+        // A blob's first reader reads ahead into its own memory, and its second one does not.
+        let moved = [store.get(blob(1), range).await.unwrap(), store.get(blob(1), range).await.unwrap()];
+        drop(store.get(blob(2), range).await.unwrap());
         let mut deleted = store.get(blob(2), range).await.unwrap();
         for facts in store.segment_facts().await.unwrap() {
             assert!(store.compact_segment(facts.number, &RateLimit::unlimited()).await.unwrap().removed);
         }
         store.delete(&[blob(2)]).await.unwrap();
-        let mut bytes = Vec::new();
-        while let Some(piece) = futures::StreamExt::next(&mut moved).await {
-            bytes.extend_from_slice(&piece.unwrap());
+        for reader in moved {
+            let pieces: Vec<_> = futures::TryStreamExt::try_collect(reader).await.unwrap();
+            assert!(pieces.concat() == content(1, length), "moved while it was read");
         }
-        assert!(bytes == content(1, length), "moved while it was read");
         let mut last = None;
         while let Some(piece) = futures::StreamExt::next(&mut deleted).await {
             last = Some(piece);

@@ -137,6 +137,8 @@ impl DiskFile for Watched<Arc<dyn DiskFile>> {
         fn read_at(buffer: &mut [u8], offset: u64) -> DiskResult<usize>;
         fn write_at(bytes: &[u8], offset: u64) -> DiskResult<()>;
         fn write_vectored_at(parts: &[IoSlice<'_>], offset: u64) -> DiskResult<()>;
+        fn read_direct_at(buffer: &mut [u8], offset: u64) -> DiskResult<usize>;
+        fn write_direct_at(bytes: &[u8], offset: u64) -> DiskResult<()>;
         fn len() -> DiskResult<u64>;
         fn allocated_bytes() -> DiskResult<u64>;
         fn truncate(len: u64) -> DiskResult<()>;
@@ -147,7 +149,6 @@ impl DiskFile for Watched<Arc<dyn DiskFile>> {
 
     forward! { track:
         fn read_cached_at(buffer: &mut [u8], offset: u64) -> bool;
-        fn start_writeback(range: Range<u64>);
         fn prefetch(range: Range<u64>);
         fn evict(range: Range<u64>);
     }

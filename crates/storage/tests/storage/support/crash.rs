@@ -275,6 +275,16 @@ impl DiskFile for CrashFile {
         self.1.write_vectored_at(parts, offset)
     }
 
+    fn read_direct_at(&self, buffer: &mut [u8], offset: u64) -> DiskResult<usize> {
+        self.0.wait_while_hung();
+        self.1.read_direct_at(buffer, offset)
+    }
+
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()> {
+        self.0.probe();
+        self.1.write_direct_at(bytes, offset)
+    }
+
     fn len(&self) -> DiskResult<u64> {
         self.1.len()
     }
