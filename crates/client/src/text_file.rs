@@ -2,9 +2,8 @@
 //!
 //! Editors and shells on Windows add a byte order mark or write UTF-16, and neither is visible to the user.
 
-use esker_env::{Disk as _, DiskError, OpenMode, OsDisk, read_file};
+use esker_env::{DiskError, OsDisk, read_file};
 use std::io::ErrorKind;
-use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
 /// The byte order mark.
@@ -16,8 +15,6 @@ pub const MARK: char = '\u{feff}';
 pub enum TextFileError {
     #[error("{}: there is no such file", .0.display())]
     Missing(PathBuf),
-    #[error("{}: this is a pipe or a device; save the text in a regular file, and name that", .0.display())]
-    Stream(PathBuf),
     #[error("{}: the file is larger than {bytes_max} bytes", path.display())]
     TooLarge { path: PathBuf, bytes_max: u64 },
     #[error("{}: line {line} is not UTF-8; save the file as UTF-8", path.display())]
@@ -41,9 +38,6 @@ pub fn read(path: &Path, bytes_max: u64) -> Result<String, TextFileError> {
 /// # Errors
 /// As [`read`].
 pub fn read_verbatim(path: &Path, bytes_max: u64) -> Result<String, TextFileError> {
-    if is_stream(path) {
-        return Err(TextFileError::Stream(path.to_owned()));
-    }
     match read_file(&OsDisk, path, bytes_max) {
         Ok(Some(bytes)) => decode(path, bytes),
         Ok(None) => Err(TextFileError::Missing(path.to_owned())),
@@ -52,14 +46,6 @@ pub fn read_verbatim(path: &Path, bytes_max: u64) -> Result<String, TextFileErro
         }
         Err(error) => Err(TextFileError::Disk(error)),
     }
-}
-
-/// A stream has no length, so it would pass for an empty file. Nor can it be read again, as settings and tokens are.
-fn is_stream(path: &Path) -> bool {
-    let Ok(kind) = path.metadata().map(|found| found.file_type()) else { return false };
-    // `/dev/null` really is empty.
-    let first_byte = || OsDisk.open(path, OpenMode::Read)?.read_at(&mut [0], 0);
-    kind.is_fifo() || !(kind.is_file() || kind.is_dir() || matches!(first_byte(), Ok(0)))
 }
 
 /// As [`read`], for standard input.

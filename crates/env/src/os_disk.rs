@@ -12,7 +12,7 @@ use rustix::io::Errno;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::ops::Range;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -71,6 +71,18 @@ fn kind_of(kind: fs::FileType) -> EntryKind {
     }
 }
 
+/// A stream has no length, so it would pass for an empty file. Opening a pipe would also wait for a writer.
+fn refuse_stream(path: &Path) -> io::Result<()> {
+    let kind = fs::metadata(path)?.file_type();
+    // `/dev/null` really is empty.
+    let first_byte = || File::open(path)?.read_at(&mut [0], 0);
+    if kind.is_file() || kind.is_dir() || !kind.is_fifo() && matches!(first_byte(), Ok(0)) {
+        return Ok(());
+    }
+    let advice = "this is a pipe or a device; save the content in a regular file, and name that";
+    Err(io::Error::new(io::ErrorKind::InvalidInput, advice))
+}
+
 fn options(mode: OpenMode) -> OpenOptions {
     let mut options = OpenOptions::new();
     options.read(true);
@@ -112,6 +124,9 @@ impl Disk for OsDisk {
     }
 
     fn open(&self, path: &Path, mode: OpenMode) -> DiskResult<Arc<dyn DiskFile>> {
+        if mode == OpenMode::Read {
+            at(DiskOperation::Open, path, refuse_stream(path))?;
+        }
         let file = at(DiskOperation::Open, path, options(mode).open(path))?;
         os::skip_access_times(&file);
         Ok(Arc::new(OsFile { file, direct: OnceLock::new(), path: path.to_owned() }))
@@ -332,6 +347,18 @@ mod tests {
         file.write_direct_at(b"unaligned", 1).unwrap();
         let mut read = [0; 7];
         assert_eq!((file.read_direct_at(&mut read, 3).unwrap(), &read), (7, b"aligned"));
+    }
+
+    #[test]
+    fn pipes_and_devices_are_not_taken_for_empty_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let pipe = dir.path().join("pipe");
+        rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
+        for path in [&pipe, Path::new("/dev/zero")] {
+            let error = OsDisk.open(path, OpenMode::Read).unwrap_err();
+            assert!(error.to_string().contains("a pipe or a device"), "{error}");
+        }
+        assert!(OsDisk.open(Path::new("/dev/null"), OpenMode::Read).unwrap().is_empty().unwrap());
     }
 
     #[test]

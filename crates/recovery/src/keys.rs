@@ -54,9 +54,6 @@ pub(super) fn read_identity_key(
     };
     let wrong = |what: &str| BackupError::Usage(format!("{} {what}", path.display()));
     let bytes = read_file(disk, path, 4096)?.ok_or_else(|| wrong("does not exist"))?;
-    if bytes.is_empty() {
-        return Err(wrong("is empty, or a pipe: save the key in a regular file"));
-    }
     let key = <[u8; 32]>::try_from(bytes).ok().filter(|key| mark.is_of(&IdentityKey::new(*key)));
     key.map(Some).ok_or_else(|| wrong("is not the identity key of this backup"))
 }
