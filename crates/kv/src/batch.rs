@@ -1,7 +1,5 @@
 //! A list of changes that an engine applies together or not at all.
 
-use std::collections::HashMap;
-
 use bytes::Bytes;
 
 use crate::{Keyspace, KvError};
@@ -44,6 +42,14 @@ impl Op {
         }
     }
 
+    pub(crate) fn shares_keyspace(&self, other: &Op) -> bool {
+        self.keyspace().id() == other.keyspace().id()
+    }
+
+    fn place(&self) -> (u64, &[u8]) {
+        (self.keyspace().id(), self.key())
+    }
+
     /// Its key, and its value if it has one, to be put elsewhere.
     pub(crate) fn parts_mut(&mut self) -> impl Iterator<Item = &mut Bytes> {
         let (key, value) = match self {
@@ -81,6 +87,12 @@ impl Batch {
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// An empty batch with room for so many changes.
+    #[must_use]
+    pub fn with_capacity(changes: usize) -> Self {
+        Self { ops: Vec::with_capacity(changes), bytes: 0 }
     }
 
     /// Appends "set `key` to `value`".
@@ -128,10 +140,10 @@ impl Batch {
         self.bytes
     }
 
-    /// The changes that remain when for every key only the last one is kept; sizes are checked.
+    /// The last change of each key, sorted by keyspace and key; sizes are checked.
     ///
     /// Engines that stamp a whole batch with one sequence number (fjall) cannot order two changes to one key.
-    pub(crate) fn into_last_writes(self) -> Result<Vec<Op>, KvError> {
+    pub(crate) fn into_last_writes(mut self) -> Result<Vec<Op>, KvError> {
         for op in &self.ops {
             let key_bytes = op.key().len();
             if key_bytes == 0 || key_bytes > Self::KEY_BYTES_MAX {
@@ -141,19 +153,15 @@ impl Batch {
                 return Err(KvError::ValueSize { bytes: op.value_bytes() });
             }
         }
-        if self.ops.len() < 2 {
-            return Ok(self.ops);
-        }
-        let mut last = HashMap::with_capacity(self.ops.len());
-        for (position, op) in self.ops.iter().enumerate() {
-            last.insert((op.keyspace().id(), &op.key()[..]), position);
-        }
-        if last.len() == self.ops.len() {
-            return Ok(self.ops);
-        }
-        let mut kept: Vec<usize> = last.into_values().collect();
-        kept.sort_unstable();
-        let is_last = |position: &usize| kept.binary_search(position).is_ok();
-        Ok(self.ops.into_iter().enumerate().filter(|(p, _)| is_last(p)).map(|(_, op)| op).collect())
+        // Stable, and fast for the sorted runs that callers append.
+        self.ops.sort_by(|a, b| a.place().cmp(&b.place()));
+        self.ops.dedup_by(|later, kept| {
+            let is_same_key = later.place() == kept.place();
+            if is_same_key {
+                std::mem::swap(later, kept);
+            }
+            is_same_key
+        });
+        Ok(self.ops)
     }
 }

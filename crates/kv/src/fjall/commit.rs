@@ -46,18 +46,17 @@ impl Background {
 }
 
 impl FjallEngine {
-    /// Applies the batch and returns its number. Nothing is written unless every keyspace exists.
+    /// Applies the sorted batch and returns its number. Nothing is written unless every keyspace exists.
     pub(super) fn apply(&self, mut ops: Vec<Op>, bytes: usize) -> Result<u64, KvError> {
         const DOING: &str = "commit";
-        let mut touched: Vec<u64> = ops.iter().map(|op| op.keyspace().id()).collect();
-        touched.sort_unstable();
-        touched.dedup();
+        let touched: Vec<u64> = ops.chunk_by(Op::shares_keyspace).map(|ops| ops[0].keyspace().id()).collect();
         self.wait_for_room(&touched)?;
         pack(&mut ops);
         let mut order = self.order_for_write(DOING)?;
         let spaces = self.spaces();
         let journal = order.newest_journal.number();
-        let mut writes = self.db.batch().durability(Some(PersistMode::Buffer));
+        let mut writes = fjall::OwnedWriteBatch::with_capacity(self.db.clone(), ops.len())
+            .durability(Some(PersistMode::Buffer));
         let mut written = None;
         for op in ops {
             let space = find(&spaces, DOING, op.keyspace())?;

@@ -1,7 +1,5 @@
 //! Puts the small rows of a batch into one allocation.
 
-use std::collections::BTreeMap;
-
 use bytes::BytesMut;
 
 use crate::batch::Op;
@@ -11,21 +9,16 @@ const SMALL_BYTES: usize = 1024;
 
 /// Copies the small keys and values of each keyspace into one buffer. A memtable holds tens of thousands of them, and freeing
 /// each separately, long after it left the processor's cache, takes longer than the copy. Each keyspace has a buffer of its own:
-/// otherwise a memtable that fills slowly would keep the memory of others alive.
+/// otherwise a memtable that fills slowly would keep the memory of others alive. The changes are sorted by keyspace.
 pub(super) fn pack(ops: &mut [Op]) {
     let small = |bytes: usize| if bytes <= SMALL_BYTES { bytes } else { 0 };
-    let mut sizes = BTreeMap::new();
-    for op in &*ops {
-        *sizes.entry(op.keyspace().id()).or_default() += small(op.key().len()) + small(op.value_bytes());
-    }
-    let with_capacity = |(id, bytes)| (id, BytesMut::with_capacity(bytes));
-    let mut buffers: BTreeMap<u64, BytesMut> = sizes.into_iter().map(with_capacity).collect();
-    for op in ops {
-        if let Some(buffer) = buffers.get_mut(&op.keyspace().id()) {
-            for part in op.parts_mut().filter(|part| (1..=SMALL_BYTES).contains(&part.len())) {
-                buffer.extend_from_slice(part);
-                *part = buffer.split().freeze();
-            }
+    for ops in ops.chunk_by_mut(Op::shares_keyspace) {
+        let mut buffer = BytesMut::with_capacity(
+            ops.iter().map(|op| small(op.key().len()) + small(op.value_bytes())).sum(),
+        );
+        for part in ops.iter_mut().flat_map(Op::parts_mut).filter(|part| small(part.len()) > 0) {
+            buffer.extend_from_slice(part);
+            *part = buffer.split().freeze();
         }
     }
 }
@@ -48,21 +41,21 @@ mod tests {
         };
         let before = [
             put(&a, "one", "first".into()),
-            put(&b, "two", large.clone()),
             Op::Delete { keyspace: a.clone(), key: "three".into() },
             put(&a, "four", Bytes::new()),
+            put(&b, "two", large.clone()),
             put(&b, "five", "last".into()),
         ];
         let mut after = before.clone();
         pack(&mut after);
         assert_eq!(after, before);
-        let Op::Put { value, .. } = &after[1] else { panic!("a put became a deletion") };
+        let Op::Put { value, .. } = &after[3] else { panic!("a put became a deletion") };
         assert_eq!(value.as_ptr(), large.as_ptr(), "a large value was copied");
         // Neighbours in memory, for each keyspace.
         let end = |bytes: &Bytes| bytes.as_ptr_range().end;
-        let of_a = [after[0].key(), after[2].key(), after[3].key()];
+        let of_a = [after[0].key(), after[1].key(), after[2].key()];
         assert_eq!(of_a[1].as_ptr(), end(of_a[0]).wrapping_add("first".len()));
         assert_eq!(of_a[2].as_ptr(), end(of_a[1]));
-        assert_eq!(after[4].key().as_ptr(), end(after[1].key()));
+        assert_eq!(after[4].key().as_ptr(), end(after[3].key()));
     }
 }
