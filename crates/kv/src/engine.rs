@@ -25,6 +25,9 @@ pub type Pairs<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), KvError>> + 
 /// Called with the number of bytes that were just read. It may block to limit the rate, and ends the work by breaking.
 pub type Pace<'a> = dyn FnMut(u64) -> ControlFlow<()> + 'a;
 
+/// Called with each key and value of a scan, which it ends by breaking.
+pub type Visit<'a> = dyn FnMut(&[u8], &Bytes) -> ControlFlow<()> + 'a;
+
 /// An ordered key-value store of named keyspaces with atomic commits over all of them.
 ///
 /// Calls block on IO: async callers use a blocking thread. All methods may be called from many threads at once.
@@ -137,6 +140,27 @@ pub trait View: Send + Sync + Debug + 'static {
     /// [`KvError::UnknownKeyspace`] when the keyspace did not exist at the view's boundary, or a failed read.
     fn range(&self, keyspace: &Keyspace, range: KeyRange, direction: Direction)
     -> Result<Pairs<'_>, KvError>;
+
+    /// Visits the keys `k` with `from <= k < to` in order. For a few rows, this is cheaper than [`range`](Self::range).
+    ///
+    /// # Errors
+    /// As [`range`](Self::range).
+    fn scan(
+        &self,
+        keyspace: &Keyspace,
+        from: &[u8],
+        to: &[u8],
+        visit: &mut Visit<'_>,
+    ) -> Result<(), KvError> {
+        let range = KeyRange::from_to(Bytes::copy_from_slice(from), Bytes::copy_from_slice(to));
+        for pair in self.range(keyspace, range, Direction::Forward)? {
+            let (key, value) = pair?;
+            if visit(&key, &value).is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
 
     /// Scans the range forward, for a reader that may take hours. Where the engine can, the scan does not keep the view open, so
     /// that later commits cost it no memory.

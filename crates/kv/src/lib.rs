@@ -35,7 +35,7 @@ pub use self::sled::SledEngine;
 pub use aside::{aside, is_aside, put_aside, remove_aside};
 pub use batch::{Batch, Op};
 pub use damage::{Damage, recorded_damage};
-pub use engine::{Durability, Engine, Pace, Pairs, View};
+pub use engine::{Durability, Engine, Pace, Pairs, View, Visit};
 pub use error::{JournalDamage, KvError};
 pub use keyspace::Keyspace;
 pub use memory::{MemoryEngine, Tombstones};

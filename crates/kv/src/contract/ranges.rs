@@ -1,6 +1,6 @@
 //! Scans.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
@@ -26,6 +26,15 @@ pub fn every_bound_in_both_directions(fixture: &dyn Fixture) {
             let mut expected: Vec<Bytes> = stored.iter().filter(|key| range.contains(key)).cloned().collect();
             let forward = keys(view.as_ref(), &space, range.clone(), Direction::Forward);
             assert_eq!(forward, expected, "{range:?}");
+            if let (Bound::Included(from), Bound::Excluded(to)) = (&range.start, &range.end) {
+                let mut visited = Vec::new();
+                let mut visit = |key: &[u8], _: &Bytes| {
+                    visited.push(Bytes::copy_from_slice(key));
+                    if visited.len() < 3 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+                };
+                view.scan(&space, from, to, &mut visit).unwrap();
+                assert_eq!(visited, expected[..expected.len().min(3)], "{range:?} visited");
+            }
             let backward = keys(view.as_ref(), &space, range.clone(), Direction::Backward);
             expected.reverse();
             assert_eq!(backward, expected, "{range:?} backward");

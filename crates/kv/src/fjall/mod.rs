@@ -39,6 +39,7 @@ mod retire;
 mod rewrite;
 mod room;
 mod salvage;
+mod scan;
 mod scrub;
 mod sealing;
 mod survey;
@@ -75,7 +76,7 @@ use room::Budget;
 pub use salvage::{Commits, Gap, Salvage, SalvagedRow, SalvagedRows};
 pub use scrub::find_corrupt_file;
 use scrub::scrub;
-use sealing::{HandedOver, handed_over};
+use sealing::HandedOver;
 use synced::SyncedCommits;
 use view::FjallView;
 use writeout::WriteOut;
@@ -173,7 +174,7 @@ impl FjallEngine {
             lease,
             newest_journal: Newest::find(path).map_err(|e| KvError::io(DOING, e))?,
             pile: JournalPile::default(),
-            handed_over: handed_over(spaces.values().chain([&home])),
+            handed_over: HandedOver::recovered(spaces.values().chain([&home])),
         };
         let order = Arc::new(Mutex::new(order));
         let budget = Arc::new(Budget::new(path, options));
@@ -295,8 +296,13 @@ impl Engine for FjallEngine {
     }
 
     fn view(&self) -> Result<Arc<dyn View>, KvError> {
-        let _order = self.order();
-        Ok(Arc::new(FjallView::new(self.db.snapshot(), self.spaces(), Arc::clone(&self.damage))))
+        let order = self.order();
+        Ok(Arc::new(FjallView::new(
+            self.db.snapshot(),
+            self.spaces(),
+            Arc::clone(&self.damage),
+            order.handed_over.clone(),
+        )))
     }
 
     fn compact(&self, keyspace: &Keyspace) -> Result<(), KvError> {

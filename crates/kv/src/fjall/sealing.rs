@@ -1,6 +1,7 @@
 //! Handing memtables over to be written out as tables.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use fjall::AbstractTree as _;
 
@@ -16,12 +17,25 @@ use crate::KvError;
 /// A row of the adapter's own keyspace that is written only to have something to flush.
 const TICK: &str = "tick";
 
-/// For each keyspace, the highest sequence number that was handed over.
-pub(super) type HandedOver = BTreeMap<u64, u64>;
+/// For each keyspace, the highest sequence number that was handed over. It rises before the memtable is sealed, which
+/// [scans](super::scan) rely on.
+#[derive(Clone)]
+pub(super) struct HandedOver(Arc<RwLock<BTreeMap<u64, u64>>>);
 
-/// What a store that was just opened has in its tables, and in memtables on their way there.
-pub(super) fn handed_over<'a>(spaces: impl Iterator<Item = &'a fjall::Keyspace>) -> HandedOver {
-    spaces.filter_map(|space| Some((space.id(), space.tree.get_highest_seqno()?))).collect()
+impl HandedOver {
+    /// What a store that was just opened has in its tables, and in memtables on their way there.
+    pub(super) fn recovered<'a>(spaces: impl Iterator<Item = &'a fjall::Keyspace>) -> HandedOver {
+        let highest = spaces.filter_map(|space| Some((space.id(), space.tree.get_highest_seqno()?)));
+        HandedOver(Arc::new(RwLock::new(highest.collect())))
+    }
+
+    pub(super) fn get(&self, keyspace: u64) -> Option<u64> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).get(&keyspace).copied()
+    }
+
+    fn insert(&self, keyspace: u64, highest: u64) {
+        self.0.write().unwrap_or_else(PoisonError::into_inner).insert(keyspace, highest);
+    }
 }
 
 impl FjallEngine {
@@ -146,7 +160,7 @@ fn holds_journals(space: &fjall::Keyspace, order: &Ordered) -> Result<bool, KvEr
     }
     // No table at all is less than any number.
     let is_merged_away = tree.sealed_memtable_count() == 0
-        && tree.get_highest_persisted_seqno() < order.handed_over.get(&space.id()).copied();
+        && tree.get_highest_persisted_seqno() < order.handed_over.get(space.id());
     if is_merged_away {
         delete_nothing(space).map_err(|e| fjall_error("free journals", e))?;
     }
@@ -188,7 +202,7 @@ mod tests {
         let space = &spaces[&rows.id()];
         let in_tables = || space.tree.get_highest_persisted_seqno();
         let mut order = engine.order();
-        let in_journal = order.handed_over.get(&rows.id()).copied();
+        let in_journal = order.handed_over.get(rows.id());
         assert!(in_tables() < in_journal, "fjall no longer forgets what it has merged away");
         engine.free_journals(space, &mut order).unwrap();
         engine.wait_until("wait for a table", || space.tree.sealed_memtable_count() == 0).unwrap();

@@ -7,21 +7,29 @@ use bytes::Bytes;
 use fjall::{AnyTree, Guard, Readable, Snapshot};
 
 use super::error::fjall_error;
+use super::scan::try_scan;
+use super::sealing::HandedOver;
 use super::{Spaces, find};
 use crate::damage::DamageRecord;
 use crate::pairs::UntilError;
-use crate::{Direction, KeyRange, Keyspace, KvError, Pairs, View};
+use crate::{Direction, KeyRange, Keyspace, KvError, Pairs, View, Visit};
 
 /// A snapshot, with the keyspaces that existed when it was taken.
 pub(super) struct FjallView {
     snapshot: Snapshot,
     spaces: Arc<Spaces>,
     damage: Arc<DamageRecord>,
+    handed_over: HandedOver,
 }
 
 impl FjallView {
-    pub(super) fn new(snapshot: Snapshot, spaces: Arc<Spaces>, damage: Arc<DamageRecord>) -> Self {
-        Self { snapshot, spaces, damage }
+    pub(super) fn new(
+        snapshot: Snapshot,
+        spaces: Arc<Spaces>,
+        damage: Arc<DamageRecord>,
+        handed_over: HandedOver,
+    ) -> Self {
+        Self { snapshot, spaces, damage, handed_over }
     }
 }
 
@@ -62,6 +70,27 @@ impl View for FjallView {
         })
     }
 
+    fn scan(
+        &self,
+        keyspace: &Keyspace,
+        from: &[u8],
+        to: &[u8],
+        visit: &mut Visit<'_>,
+    ) -> Result<(), KvError> {
+        let (space, sequence) = (find(&self.spaces, "scan", keyspace)?, self.snapshot.seqno());
+        let failed = |error: lsm_tree::Error| self.damage.check(fjall_error("scan", error.into()));
+        if from >= to || try_scan(space, sequence, &self.handed_over, (from, to), visit).map_err(failed)? {
+            return Ok(());
+        }
+        for row in tree_of(space)?.create_range(&(from..to), sequence, None) {
+            let (key, value) = row.map_err(failed)?;
+            if visit(&key, &value.into()).is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// While a snapshot or one of its scans is open, fjall keeps every later memtable. The tree's own scan holds only the
     /// memtables and tables that there were at the snapshot.
     fn into_range(self: Arc<Self>, keyspace: &Keyspace, range: KeyRange) -> Result<Pairs<'static>, KvError> {
@@ -69,9 +98,7 @@ impl View for FjallView {
         if range.is_empty() {
             return Ok(Box::new(std::iter::empty()));
         }
-        let AnyTree::Standard(tree) = &space.tree else {
-            return Err(KvError::corruption("scan", "a keyspace keeps its values apart from its keys"));
-        };
+        let tree = tree_of(&space)?;
         let rows = tree.create_range::<Bytes, _>(&(range.start, range.end), self.snapshot.seqno(), None);
         let damage = Arc::clone(&self.damage);
         Ok(Box::new(UntilError::new(rows.map(move |row| {
@@ -80,6 +107,15 @@ impl View for FjallView {
             let (key, value) = row.map_err(|e| damage.check(fjall_error("scan", e.into())))?;
             Ok((key.into(), value.into()))
         }))))
+    }
+}
+
+fn tree_of(space: &fjall::Keyspace) -> Result<&lsm_tree::Tree, KvError> {
+    match &space.tree {
+        AnyTree::Standard(tree) => Ok(tree),
+        AnyTree::Blob(_) => {
+            Err(KvError::corruption("scan", "a keyspace keeps its values apart from its keys"))
+        }
     }
 }
 
