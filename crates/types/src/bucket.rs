@@ -2,12 +2,13 @@
 
 use std::fmt;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
-/// A valid bucket name: 3 to 63 bytes of `[a-z0-9.-]`.
+/// A valid bucket name: 3 to 63 bytes of `[a-z0-9.-]`. Clones share the text.
 ///
 /// Source: S3 user guide, "General purpose bucket naming rules".
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct BucketName(String);
+pub struct BucketName(Arc<str>);
 
 /// The text is not a bucket name that S3 allows. It displays the rule that the text breaks.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -42,7 +43,7 @@ impl BucketName {
         {
             format!("not contain {part:?}")
         } else {
-            return Ok(BucketName(text.to_owned()));
+            return Ok(BucketName(text.into()));
         };
         Err(InvalidBucketName(rule))
     }

@@ -2,10 +2,11 @@
 
 use crate::limits::KEY_BYTES_MAX;
 use std::fmt;
+use std::sync::Arc;
 
-/// An object key: 1 to 1024 bytes of UTF-8, any characters. Ordered by bytes, as lists are.
+/// An object key: 1 to 1024 bytes of UTF-8, any characters. Ordered by bytes, as lists are. Clones share the text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ObjectKey(String);
+pub struct ObjectKey(Arc<str>);
 
 /// Why a text is not an object key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,11 +21,11 @@ pub enum InvalidObjectKey {
 
 impl ObjectKey {
     /// Checks a key's length.
-    pub fn parse(text: impl Into<String>) -> Result<ObjectKey, InvalidObjectKey> {
-        let text = text.into();
+    pub fn parse(text: impl AsRef<str>) -> Result<ObjectKey, InvalidObjectKey> {
+        let text = text.as_ref();
         match text.len() {
             0 => Err(InvalidObjectKey::Empty),
-            1..=KEY_BYTES_MAX => Ok(ObjectKey(text)),
+            1..=KEY_BYTES_MAX => Ok(ObjectKey(text.into())),
             _ => Err(InvalidObjectKey::TooLong),
         }
     }

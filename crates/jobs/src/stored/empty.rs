@@ -45,7 +45,7 @@ impl Kind for Empty {
             let objects = &*jobs.objects;
             let (bucket, prefix) =
                 (bucket_name(required(given, "bucket")?)?, given.get("prefix").unwrap_or_default());
-            if !prefix.is_empty() && ObjectKey::parse(prefix.to_owned()).is_err() {
+            if !prefix.is_empty() && ObjectKey::parse(prefix).is_err() {
                 return Err(S3Error::message(
                     ErrorCode::InvalidArgument,
                     "The prefix is longer than any key.",

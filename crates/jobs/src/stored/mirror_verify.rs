@@ -135,7 +135,7 @@ impl Kind for MirrorVerify {
 
 fn parse_cursor(cursor: &str) -> Option<(ObjectKey, Sequence)> {
     let (sequence, key) = cursor.split_once('/')?;
-    Some((ObjectKey::parse(key.to_owned()).ok()?, Sequence(sequence.parse().ok()?)))
+    Some((ObjectKey::parse(key).ok()?, Sequence(sequence.parse().ok()?)))
 }
 
 /// The last place that a page covers; none if it covers all the rest.
