@@ -74,6 +74,7 @@ pub mod notification;
 pub mod printable;
 pub mod replication;
 pub mod request;
+mod sha256;
 pub mod tags;
 pub mod times;
 pub mod website;

@@ -23,7 +23,7 @@ pub fn format_http_date(time: Timestamp) -> String {
     let weekday = WEEKDAYS[usize::from(at.weekday().number_days_from_monday())];
     let month = MONTHS[usize::from(u8::from(at.month())) - 1];
     let date = Text::default().text(weekday).text(", ").number(at.day(), 2).text(" ").text(month).text(" ");
-    date.year(at).text(" ").clock(at, ":").text(" GMT").0
+    date.year(at).text(" ").clock(at, ":").text(" GMT").as_str().to_owned()
 }
 
 /// As XML writes it: `1994-11-06T08:49:37.000Z`, with six fraction digits where the time is not a whole number
@@ -38,30 +38,39 @@ pub fn format_iso8601(time: Timestamp) -> String {
         0 => clock.number(micros / 1000, 3),
         _ => clock.number(micros, 6),
     };
-    fraction.text("Z").0
+    fraction.text("Z").as_str().to_owned()
 }
 
 /// A text that is put together of words and numbers. Every reply has times, and a list has one for each entry: `format!`
 /// takes several times as long.
-struct Text(String);
-
-impl Default for Text {
-    fn default() -> Text {
-        Text(String::with_capacity("Sun, 06 Nov 1994 08:49:37 GMT".len()))
-    }
+#[derive(Default)]
+pub(crate) struct Text {
+    bytes: [u8; "Sun, 06 Nov 1994 08:49:37 GMT".len()],
+    length: usize,
 }
 
 impl Text {
+    pub(crate) fn as_str(&self) -> &str {
+        std::str::from_utf8(&self.bytes[..self.length]).expect("only texts and digits were added")
+    }
+
+    fn grow(&mut self, bytes: usize) -> &mut [u8] {
+        self.length += bytes;
+        &mut self.bytes[self.length - bytes..self.length]
+    }
+
     fn text(mut self, text: &str) -> Text {
-        self.0.push_str(text);
+        self.grow(text.len()).copy_from_slice(text.as_bytes());
         self
     }
 
     /// The last digits of a number.
-    fn number(mut self, number: impl Into<u64>, digits: u32) -> Text {
-        let number = number.into();
-        let digit = |place| usize::try_from(number / 10u64.pow(place) % 10).unwrap_or(0);
-        self.0.extend((0..digits).rev().map(|place| char::from(b"0123456789"[digit(place)])));
+    fn number(mut self, number: impl Into<u64>, digits: usize) -> Text {
+        let mut number: u64 = number.into();
+        for digit in self.grow(digits).iter_mut().rev() {
+            *digit = b'0' + (number % 10) as u8;
+            number /= 10;
+        }
         self
     }
 
@@ -166,9 +175,14 @@ pub fn parse_amz_date(text: &str) -> Option<u64> {
 
 /// As signatures write it: `19941106T084937Z`.
 pub fn format_amz_date(seconds: u64) -> String {
+    amz_date(seconds).as_str().to_owned()
+}
+
+/// [`format_amz_date`] without an allocation.
+pub(crate) fn amz_date(seconds: u64) -> Text {
     let at = calendar(seconds);
     let date = Text::default().year(at).number(u8::from(at.month()), 2).number(at.day(), 2);
-    date.text("T").clock(at, "").text("Z").0
+    date.text("T").clock(at, "").text("Z")
 }
 
 fn to_seconds(year: i32, month: u8, day: u8, [hour, minute, second]: [u8; 3]) -> Option<u64> {

@@ -50,23 +50,24 @@ pub(super) fn access_key(head: &RequestHead<'_>, services: &[Service]) -> Result
 }
 
 /// Parses the header of a request to one of these services.
-pub(super) fn parse(
-    head: &RequestHead<'_>,
+pub(super) fn parse<'a>(
+    head: &RequestHead<'a>,
     now: Timestamp,
     regions: Regions<'_>,
     services: &[Service],
-    body: Body<'_>,
-) -> Result<Claim, S3Error> {
+    body: Body<'a>,
+) -> Result<Claim<'a>, S3Error> {
     let (place, fields) = (Place::Header, Fields::of(head)?);
     let (access_key, scope) = place.parse_credential(fields.get("Credential")?, services)?;
-    let signed_headers = fields.get("SignedHeaders")?.split(';').map(str::to_owned).collect();
+    let signed_headers = fields.get("SignedHeaders")?;
     let signature = fields.get("Signature")?.to_owned();
     let time = date::of_header(head)?;
     place.check_scope(&scope, time, regions)?;
     date::check_skew(time, now)?;
     let claimed = header_single(head.headers, "x-amz-content-sha256");
-    let hash = match (claimed.as_deref(), body) {
-        (Some(hash), Body::Unknown) | (None, Body::Hashed(hash)) => hash,
+    let hash = match (claimed, body) {
+        (Some(hash), Body::Unknown) => hash,
+        (None, Body::Hashed(hash)) => hash.into(),
         (Some(hash), Body::Hashed(actual)) if hash.eq_ignore_ascii_case(actual) => hash,
         (Some(_), Body::Hashed(_)) => return Err(ErrorCode::XAmzContentSha256Mismatch.into()),
         (None, Body::Unknown) => {
@@ -74,6 +75,6 @@ pub(super) fn parse(
             return Err(S3Error::message(ErrorCode::InvalidRequest, message));
         }
     };
-    let payload = ClaimedPayload::parse(hash)?;
-    Ok(Claim { access_key, scope, signed_headers, signature, time, payload, unsigned_parameter: None })
+    let payload = ClaimedPayload::parse(&hash)?;
+    Ok(Claim { access_key, scope, signed_headers, hash, signature, time, payload, unsigned_parameter: None })
 }

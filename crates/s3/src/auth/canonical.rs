@@ -1,11 +1,11 @@
 //! The canonical request: what a signature is computed over.
 
-use super::Claim;
 use crate::encoding::{Plus, decode_bytes, encode_path_bytes};
 use crate::error::{ErrorCode, S3Error};
 use crate::request::target::RequestHead;
 use crate::request::view::AT;
-use sha2::{Digest as _, Sha256};
+use crate::sha256::{Sha256, to_hex};
+use std::borrow::Cow;
 
 /// More headers than a request may have.
 const SIGNED_MAX: usize = 256;
@@ -17,22 +17,27 @@ pub(super) struct CanonicalRequest(Vec<u8>);
 impl CanonicalRequest {
     /// Builds it as S3 does: the path encoded once and never normalised, the canonical query, the signed
     /// headers in the order that the client lists them.
-    pub(super) fn new(head: &RequestHead<'_>, query: &str, claim: &Claim) -> CanonicalRequest {
+    pub(super) fn new(
+        head: &RequestHead<'_>,
+        query: &str,
+        signed_headers: &str,
+        hash: &str,
+    ) -> CanonicalRequest {
         let mut bytes = Vec::with_capacity(512);
         for line in [head.method.as_str(), &canonical_path(head.path), query] {
             bytes.extend_from_slice(line.as_bytes());
             bytes.push(b'\n');
         }
-        for name in &claim.signed_headers {
+        for name in signed_headers.split(';') {
             bytes.extend_from_slice(name.as_bytes());
             bytes.push(b':');
             push_values(&mut bytes, head, name);
             bytes.push(b'\n');
         }
         bytes.push(b'\n');
-        bytes.extend_from_slice(claim.signed_headers.join(";").as_bytes());
+        bytes.extend_from_slice(signed_headers.as_bytes());
         bytes.push(b'\n');
-        bytes.extend_from_slice(claim.payload.text.as_bytes());
+        bytes.extend_from_slice(hash.as_bytes());
         CanonicalRequest(bytes)
     }
 
@@ -40,19 +45,21 @@ impl CanonicalRequest {
         &self.0
     }
 
-    pub(super) fn sha256_hex(&self) -> String {
-        hex::encode(Sha256::digest(&self.0))
+    pub(super) fn sha256_hex(&self) -> [u8; 64] {
+        to_hex(Sha256::digest(&self.0))
     }
 }
 
 /// Decoded and encoded again, since clients disagree about which characters need encoding on the wire. A path
 /// that cannot be decoded stays as it is; it is refused when it is resolved.
-fn canonical_path(raw: &str) -> String {
-    match decode_bytes(raw, Plus::Literal) {
-        Ok(path) if !path.is_empty() => encode_path_bytes(&path),
-        Ok(_) => "/".to_owned(),
-        Err(_) => raw.to_owned(),
+fn canonical_path(raw: &str) -> Cow<'_, str> {
+    if raw.is_empty() {
+        return "/".into();
     }
+    if !raw.contains('%') {
+        return encode_path_bytes(raw.as_bytes());
+    }
+    decode_bytes(raw, Plus::Literal).map_or(raw.into(), |path| encode_path_bytes(&path).into_owned().into())
 }
 
 /// A header's values joined with `,`; each trimmed, runs of white space made one space.
@@ -81,14 +88,16 @@ fn push_values(bytes: &mut Vec<u8>, head: &RequestHead<'_>, name: &str) {
 ///
 /// No name may come twice, in whatever case: each puts the header's value into the canonical request, which a few kilobytes
 /// of names would make as large as one likes, before anybody is known to ask.
-pub(super) fn require_signed(head: &RequestHead<'_>, signed: &[String]) -> Result<(), S3Error> {
+pub(super) fn require_signed(head: &RequestHead<'_>, signed: &str) -> Result<(), S3Error> {
+    let mut names = Vec::with_capacity(16);
+    names.extend(signed.split(';').take(SIGNED_MAX + 1));
     let is_repeated =
-        |(at, name): (usize, &String)| signed[..at].iter().any(|other| other.eq_ignore_ascii_case(name));
-    if signed.len() > SIGNED_MAX || signed.iter().enumerate().any(is_repeated) {
+        |(at, name): (usize, &&str)| names[..at].iter().any(|other| other.eq_ignore_ascii_case(name));
+    if names.len() > SIGNED_MAX || names.iter().enumerate().any(is_repeated) {
         let message = "Too many signed headers, or one is named twice";
         return Err(S3Error::message(ErrorCode::AccessDenied, message));
     }
-    let is_signed = |name: &str| signed.iter().any(|s| s == name);
+    let is_signed = |name: &str| names.contains(&name);
     let amz = head
         .headers
         .keys()

@@ -2,7 +2,7 @@
 
 use super::Regions;
 use crate::error::{ErrorCode, S3Error};
-use crate::times::format_amz_date;
+use crate::times::amz_date;
 use http::{HeaderName, HeaderValue};
 use std::fmt;
 
@@ -54,13 +54,16 @@ impl CredentialScope {
     pub fn new(date: impl Into<String>, region: impl Into<String>) -> CredentialScope {
         CredentialScope { date: date.into(), region: region.into(), service: Service::S3 }
     }
+
+    /// Its text, in pieces.
+    pub(super) fn parts(&self) -> [&str; 6] {
+        [self.date.as_str(), "/", &self.region, "/", self.service.name(), "/aws4_request"]
+    }
 }
 
 impl fmt::Display for CredentialScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        [self.date.as_str(), "/", &self.region, "/", self.service.name(), "/aws4_request"]
-            .iter()
-            .try_for_each(|part| f.write_str(part))
+        self.parts().iter().try_for_each(|part| f.write_str(part))
     }
 }
 
@@ -99,8 +102,10 @@ impl Place {
                 "the Credential is mal-formed; expecting \"<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request\".",
             )
         };
-        let fields: Vec<&str> = text.rsplitn(5, '/').collect();
-        let &[terminal, service, region, date, access_key] = fields.as_slice() else {
+        let mut fields = text.rsplitn(5, '/');
+        let [Some(terminal), Some(service), Some(region), Some(date), Some(access_key)] =
+            [(); 5].map(|()| fields.next())
+        else {
             return Err(malformed());
         };
         if terminal != "aws4_request" {
@@ -142,7 +147,8 @@ impl Place {
                 Err(_) => error,
             });
         }
-        let sent = format_amz_date(time);
+        let sent = amz_date(time);
+        let sent = sent.as_str();
         if !sent.starts_with(&scope.date) {
             let what = format!(
                 "Invalid credential date \"{}\". This date is not the same as X-Amz-Date: \"{}\".",

@@ -27,10 +27,11 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::feed::EVENTS;
 use crate::request::query::Query;
 use crate::request::target::RequestHead;
+use crate::sha256::Sha256;
 use authorization::Body;
 use canonical::CanonicalRequest;
 use esker_types::Timestamp;
-use sha2::{Digest as _, Sha256};
+use std::borrow::Cow;
 
 /// How far a request's time may be from the server's, in seconds.
 pub const SKEW_SECONDS_MAX: u64 = 15 * 60;
@@ -75,10 +76,13 @@ pub struct Verified {
 }
 
 /// What a request carries by way of authentication, before any check.
-struct Claim {
+struct Claim<'a> {
     access_key: String,
     scope: CredentialScope,
-    signed_headers: Vec<String>,
+    /// The names, joined with `;`.
+    signed_headers: &'a str,
+    /// The text of `payload`.
+    hash: Cow<'a, str>,
     signature: String,
     time: u64,
     payload: payload::ClaimedPayload,
@@ -153,13 +157,14 @@ impl SignedRequest {
     fn new(
         head: &RequestHead<'_>,
         query: &Query,
-        claim: Claim,
+        claim: Claim<'_>,
         place: SignaturePlace,
     ) -> Result<SignedRequest, S3Error> {
-        canonical::require_signed(head, &claim.signed_headers)?;
-        let canonical = CanonicalRequest::new(head, &query.canonical(claim.unsigned_parameter), &claim);
-        let alternative = (query.count(EVENTS) > 1)
-            .then(|| CanonicalRequest::new(head, &query.canonical_by_name(claim.unsigned_parameter), &claim));
+        canonical::require_signed(head, claim.signed_headers)?;
+        let with_query = |query: &str| CanonicalRequest::new(head, query, claim.signed_headers, &claim.hash);
+        let canonical = with_query(&query.canonical(claim.unsigned_parameter));
+        let alternative =
+            (query.count(EVENTS) > 1).then(|| with_query(&query.canonical_by_name(claim.unsigned_parameter)));
         Ok(SignedRequest {
             access_key: claim.access_key,
             scope: claim.scope,
@@ -212,9 +217,8 @@ impl SignedRequest {
     /// # Errors
     /// As [`SignedRequest::verify`].
     pub fn verify_with(self, key: &SigningKey) -> Result<Verified, S3Error> {
-        let is_signed = |canonical: &CanonicalRequest| {
-            key.verifies(self.string_to_sign(canonical).as_bytes(), &self.signature)
-        };
+        let is_signed =
+            |canonical: &CanonicalRequest| key.verifies(&self.string_to_sign(canonical), &self.signature);
         if !std::iter::once(&self.canonical).chain(&self.alternative).any(is_signed) {
             return Err(self.mismatch(&self.string_to_sign(&self.canonical)));
         }
@@ -223,17 +227,17 @@ impl SignedRequest {
         Ok(Verified { access_key: self.access_key, payload })
     }
 
-    fn string_to_sign(&self, canonical: &CanonicalRequest) -> String {
+    fn string_to_sign(&self, canonical: &CanonicalRequest) -> Vec<u8> {
         signing::string_to_sign("AWS4-HMAC-SHA256", self.time, &self.scope, &[&canonical.sha256_hex()])
     }
 
-    fn mismatch(&self, string_to_sign: &str) -> S3Error {
+    fn mismatch(&self, string_to_sign: &[u8]) -> S3Error {
         let canonical = self.canonical.as_bytes();
         S3Error::new(ErrorCode::SignatureDoesNotMatch)
             .with_extra("AWSAccessKeyId", self.access_key.clone())
-            .with_extra("StringToSign", string_to_sign)
+            .with_extra("StringToSign", String::from_utf8_lossy(string_to_sign))
             .with_extra("SignatureProvided", self.signature.clone())
-            .with_extra("StringToSignBytes", spaced_hex(string_to_sign.as_bytes()))
+            .with_extra("StringToSignBytes", spaced_hex(string_to_sign))
             .with_extra("CanonicalRequest", String::from_utf8_lossy(canonical))
             .with_extra("CanonicalRequestBytes", spaced_hex(canonical))
     }

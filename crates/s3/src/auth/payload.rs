@@ -32,11 +32,11 @@ impl Payload {
         let Some(value) = header_single(headers, "x-amz-content-sha256") else {
             return Ok(Payload::Unsigned);
         };
-        match ClaimedPayload::parse(&value)?.kind {
-            Kind::Unsigned => Ok(Payload::Unsigned),
-            Kind::Sha256(digest) => Ok(Payload::Sha256(digest)),
-            Kind::UnsignedTrailer => Ok(Payload::StreamingUnsignedTrailer),
-            Kind::Signed(_) => {
+        match ClaimedPayload::parse(&value)? {
+            ClaimedPayload::Unsigned => Ok(Payload::Unsigned),
+            ClaimedPayload::Sha256(digest) => Ok(Payload::Sha256(digest)),
+            ClaimedPayload::UnsignedTrailer => Ok(Payload::StreamingUnsignedTrailer),
+            ClaimedPayload::Signed(_) => {
                 let message = "Signed chunks need a request that is signed with Signature Version 4.";
                 Err(S3Error::message(ErrorCode::InvalidRequest, message))
             }
@@ -53,15 +53,9 @@ pub enum TrailerMode {
     Present,
 }
 
-/// The header's text and meaning, before the signature is verified.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ClaimedPayload {
-    pub(super) text: String,
-    kind: Kind,
-}
-
+/// What the header means, before the signature is verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+pub(super) enum ClaimedPayload {
     Unsigned,
     Sha256([u8; 32]),
     Signed(TrailerMode),
@@ -71,11 +65,11 @@ enum Kind {
 impl ClaimedPayload {
     /// Parses `x-amz-content-sha256`.
     pub(super) fn parse(text: &str) -> Result<ClaimedPayload, S3Error> {
-        let kind = match text {
-            "UNSIGNED-PAYLOAD" => Kind::Unsigned,
-            "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" => Kind::Signed(TrailerMode::Absent),
-            "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" => Kind::Signed(TrailerMode::Present),
-            "STREAMING-UNSIGNED-PAYLOAD-TRAILER" => Kind::UnsignedTrailer,
+        Ok(match text {
+            "UNSIGNED-PAYLOAD" => ClaimedPayload::Unsigned,
+            "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" => ClaimedPayload::Signed(TrailerMode::Absent),
+            "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" => ClaimedPayload::Signed(TrailerMode::Present),
+            "STREAMING-UNSIGNED-PAYLOAD-TRAILER" => ClaimedPayload::UnsignedTrailer,
             _ if text.starts_with("STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD") => {
                 return Err(S3Error::not_implemented("Signature version 4a"));
             }
@@ -90,19 +84,18 @@ impl ClaimedPayload {
                          valid sha256 value.",
                     )
                 })?;
-                Kind::Sha256(digest)
+                ClaimedPayload::Sha256(digest)
             }
-        };
-        Ok(ClaimedPayload { text: text.to_owned(), kind })
+        })
     }
 
     /// What it means once the request's signature is known to be right.
-    pub(super) fn with_signer(&self, signer: impl FnOnce() -> ChunkSigner) -> Payload {
-        match self.kind {
-            Kind::Unsigned => Payload::Unsigned,
-            Kind::Sha256(digest) => Payload::Sha256(digest),
-            Kind::Signed(trailer) => Payload::StreamingSigned { signer: signer(), trailer },
-            Kind::UnsignedTrailer => Payload::StreamingUnsignedTrailer,
+    pub(super) fn with_signer(self, signer: impl FnOnce() -> ChunkSigner) -> Payload {
+        match self {
+            ClaimedPayload::Unsigned => Payload::Unsigned,
+            ClaimedPayload::Sha256(digest) => Payload::Sha256(digest),
+            ClaimedPayload::Signed(trailer) => Payload::StreamingSigned { signer: signer(), trailer },
+            ClaimedPayload::UnsignedTrailer => Payload::StreamingUnsignedTrailer,
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::request::query::Query;
 use crate::request::target::RequestHead;
 use crate::times::parse_amz_date;
 use esker_types::Timestamp;
+use std::borrow::Cow;
 
 /// The parameters that a presigned URL must have.
 const REQUIRED: [&str; 6] = [
@@ -31,12 +32,12 @@ pub(super) fn is_version_2(query: &Query) -> bool {
 }
 
 /// Parses the query's signature parameters.
-pub(super) fn parse(
-    head: &RequestHead<'_>,
-    query: &Query,
+pub(super) fn parse<'a>(
+    head: &RequestHead<'a>,
+    query: &'a Query,
     now: Timestamp,
     regions: Regions<'_>,
-) -> Result<Claim, S3Error> {
+) -> Result<Claim<'a>, S3Error> {
     let error =
         |message: &'static str| S3Error::message(ErrorCode::AuthorizationQueryParametersError, message);
     if REQUIRED.iter().any(|name| query.count(name) != 1) {
@@ -58,14 +59,19 @@ pub(super) fn parse(
     Place::Query.check_scope(&scope, time, regions)?;
     date::check_expiry(time, expires, now)?;
     let in_header = header_single(head.headers, "x-amz-content-sha256");
-    let hash = query.get("X-Amz-Content-Sha256").or(in_header.as_deref()).unwrap_or("UNSIGNED-PAYLOAD");
+    let hash = query
+        .get("X-Amz-Content-Sha256")
+        .map(Cow::Borrowed)
+        .or(in_header)
+        .unwrap_or(Cow::Borrowed("UNSIGNED-PAYLOAD"));
     Ok(Claim {
         access_key,
         scope,
-        signed_headers: parameter("X-Amz-SignedHeaders").split(';').map(str::to_owned).collect(),
+        signed_headers: parameter("X-Amz-SignedHeaders"),
         signature: parameter("X-Amz-Signature").to_owned(),
         time,
-        payload: ClaimedPayload::parse(hash)?,
+        payload: ClaimedPayload::parse(&hash)?,
+        hash,
         unsigned_parameter: Some("X-Amz-Signature"),
     })
 }

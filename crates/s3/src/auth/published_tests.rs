@@ -3,7 +3,7 @@
 
 use super::*;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 
 const ACCESS_KEY: &str = "AKIAIOSFODNN7EXAMPLE";
 const SECRET_KEY: &str = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";

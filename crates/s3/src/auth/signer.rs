@@ -3,14 +3,14 @@
 use super::canonical::CanonicalRequest;
 use super::payload::ClaimedPayload;
 use super::signing::{SigningKey, string_to_sign};
-use super::{Claim, CredentialScope, Service};
+use super::{CredentialScope, Service};
 use crate::encoding::encode;
 use crate::error::S3Error;
 use crate::request::query::Query;
 use crate::request::target::RequestHead;
-use crate::times::format_amz_date;
+use crate::sha256::{Sha256, to_hex};
+use crate::times::{amz_date, format_amz_date};
 use esker_types::Timestamp;
-use sha2::{Digest as _, Sha256};
 
 /// Signs requests by header for one access key, one region, and the day that it was made for.
 #[derive(Clone, Debug)]
@@ -35,7 +35,7 @@ impl Signer {
 
     /// Whether it is still the day that the key was derived for.
     pub fn is_of(&self, now: Timestamp) -> bool {
-        self.scope.date == date(now)
+        self.scope.date == amz_date(now.seconds()).as_str()[..8]
     }
 
     /// The value of the `Authorization` header of a request made at `now`; all headers of `head` are signed. Among
@@ -49,30 +49,19 @@ impl Signer {
         now: Timestamp,
         payload: &str,
     ) -> Result<String, S3Error> {
-        let mut signed_headers: Vec<String> =
-            head.headers.keys().map(|name| name.as_str().to_owned()).collect();
-        signed_headers.sort_unstable();
-        let claim = Claim {
-            access_key: String::new(),
-            scope: self.scope.clone(),
-            signed_headers,
-            signature: String::new(),
-            time: now.seconds(),
-            payload: ClaimedPayload::parse(payload)?,
-            unsigned_parameter: None,
-        };
-        let canonical = CanonicalRequest::new(
-            head,
-            &Query::parse(head.query)?.canonical(claim.unsigned_parameter),
-            &claim,
-        );
-        let text = string_to_sign("AWS4-HMAC-SHA256", claim.time, &self.scope, &[&canonical.sha256_hex()]);
+        ClaimedPayload::parse(payload)?;
+        let mut names: Vec<&str> = head.headers.keys().map(http::HeaderName::as_str).collect();
+        names.sort_unstable();
+        let signed_headers = names.join(";");
+        let query = Query::parse(head.query)?.canonical(None);
+        let canonical = CanonicalRequest::new(head, &query, &signed_headers, payload);
+        let text = string_to_sign("AWS4-HMAC-SHA256", now.seconds(), &self.scope, &[&canonical.sha256_hex()]);
         Ok(format!(
             "AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
             self.access_key,
             self.scope,
-            claim.signed_headers.join(";"),
-            self.key.sign(text.as_bytes())
+            signed_headers,
+            self.key.sign(&text)
         ))
     }
 
@@ -96,9 +85,9 @@ impl Signer {
         ))?;
         let query = query.canonical(None);
         let request = format!("GET\n{path}\n{query}\nhost:{host}\n\nhost\nUNSIGNED-PAYLOAD");
-        let digest = hex::encode(Sha256::digest(request.as_bytes()));
+        let digest = to_hex(Sha256::digest(request));
         let text = string_to_sign("AWS4-HMAC-SHA256", now.seconds(), &self.scope, &[&digest]);
-        Ok(format!("{query}&X-Amz-Signature={}", self.key.sign(text.as_bytes())))
+        Ok(format!("{query}&X-Amz-Signature={}", self.key.sign(&text)))
     }
 }
 

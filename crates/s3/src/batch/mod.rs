@@ -19,9 +19,9 @@ pub use spec::{JobSpec, ManifestSpec, job_tags};
 pub use task::TaskTemplate;
 
 use crate::error::{ErrorCode, S3Error};
+use crate::sha256::Sha256;
 use crate::xml::Element;
 use esker_types::BucketName;
-use sha2::{Digest as _, Sha256};
 use std::fmt;
 
 /// The namespace of S3 Control's documents.

@@ -227,7 +227,7 @@ fn number(headers: &HeaderMap, name: &'static str) -> Result<Option<u64>, S3Erro
 
 fn content_md5(headers: &HeaderMap) -> Result<Option<[u8; 16]>, S3Error> {
     let Some(text) = header_single(headers, "content-md5") else { return Ok(None) };
-    let digest = BASE64_STANDARD.decode(&text).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
+    let digest = BASE64_STANDARD.decode(&*text).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
     // s3-rules 10
     digest.map(Some).ok_or_else(|| S3Error::new(ErrorCode::InvalidDigest).with_extra("Content-MD5", text))
 }

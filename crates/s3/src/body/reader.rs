@@ -4,11 +4,11 @@ use super::{BodyKind, BodyPlan, Framing};
 use crate::checksum::{self, ChecksumState, ExpectedChecksum, header_name};
 use crate::chunked::{AwsChunkedDecoder, Trailers};
 use crate::error::{ErrorCode, S3Error};
+use crate::sha256::Sha256;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use esker_types::{Checksum, ChecksumAlgorithm, ETag};
-use sha2::{Digest as _, Sha256};
 
 /// Decodes and checks one body. It does no IO: hand it bytes as they arrive, take out payload.
 ///
@@ -77,6 +77,13 @@ impl BodyReader {
         self.length
     }
 
+    /// Whether decoding computes at most a CRC, which takes about as long as copying the bytes.
+    pub fn is_light(&self) -> bool {
+        self.sha256.is_none()
+            && !self.decoder.as_ref().is_some_and(AwsChunkedDecoder::is_signed)
+            && self.checksum.as_ref().is_none_or(|checksum| checksum.algorithm().combines())
+    }
+
     /// Takes bytes off the front of `input` and returns the next piece of payload, never empty and not copied;
     /// `None` once `input` is used up.
     ///
@@ -121,7 +128,7 @@ impl BodyReader {
             return Err(incomplete(self.length, self.received));
         }
         if let (Some(expected), Some(sha256)) = (self.expected.sha256, self.sha256) {
-            check_sha256(expected, sha256.finalize().into())?;
+            check_sha256(expected, sha256.finalize())?;
         }
         check_md5(self.expected.md5, md5)?;
         let checksum = self.checksum.map(ChecksumState::finish);

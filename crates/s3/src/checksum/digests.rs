@@ -1,10 +1,11 @@
 //! Computing one checksum over a stream of bytes.
 
 use crate::md5::Md5;
+use crate::sha256::Sha256;
 use crc_fast::CrcAlgorithm;
 use esker_types::{Checksum, ChecksumAlgorithm};
 use sha1::Sha1;
-use sha2::{Digest as _, Sha256, Sha512};
+use sha2::{Digest as _, Sha512};
 use std::fmt;
 use xxhash_rust::xxh3::Xxh3;
 use xxhash_rust::xxh64::Xxh64;
@@ -73,17 +74,18 @@ impl ChecksumState {
 
     /// The value.
     pub fn finish(self) -> Checksum {
-        let digest = match self.hasher {
-            Hasher::Crc(digest) => crc_bytes(self.algorithm, digest.finalize()),
-            Hasher::Sha1(digest) => digest.finalize().to_vec(),
-            Hasher::Sha256(digest) => digest.finalize().to_vec(),
-            Hasher::Sha512(digest) => digest.finalize().to_vec(),
-            Hasher::Md5(digest) => digest.finish().to_vec(),
-            Hasher::XxHash64(digest) => digest.digest().to_be_bytes().to_vec(),
-            Hasher::XxHash3(digest) => digest.digest().to_be_bytes().to_vec(),
-            Hasher::XxHash128(digest) => digest.digest128().to_be_bytes().to_vec(),
+        let algorithm = self.algorithm;
+        let checksum = match self.hasher {
+            Hasher::Crc(digest) => crc_checksum(algorithm, digest.finalize()),
+            Hasher::Sha1(digest) => Checksum::new(algorithm, digest.finalize()),
+            Hasher::Sha256(digest) => Checksum::new(algorithm, digest.finalize()),
+            Hasher::Sha512(digest) => Checksum::new(algorithm, digest.finalize()),
+            Hasher::Md5(digest) => Checksum::new(algorithm, digest.finish()),
+            Hasher::XxHash64(digest) => Checksum::new(algorithm, digest.digest().to_be_bytes()),
+            Hasher::XxHash3(digest) => Checksum::new(algorithm, digest.digest().to_be_bytes()),
+            Hasher::XxHash128(digest) => Checksum::new(algorithm, digest.digest128().to_be_bytes()),
         };
-        Checksum::new(self.algorithm, digest).expect("each hasher makes digests of its algorithm's length")
+        checksum.expect("each hasher makes digests of its algorithm's length")
     }
 
     /// The checksum of bytes that are all at hand.
@@ -105,8 +107,8 @@ pub(super) fn crc_of(algorithm: ChecksumAlgorithm) -> Option<CrcAlgorithm> {
 }
 
 /// A CRC's value as big-endian bytes of the algorithm's length.
-pub(super) fn crc_bytes(algorithm: ChecksumAlgorithm, value: u64) -> Vec<u8> {
-    value.to_be_bytes()[8 - algorithm.digest_bytes()..].to_vec()
+pub(super) fn crc_checksum(algorithm: ChecksumAlgorithm, value: u64) -> Option<Checksum> {
+    Checksum::new(algorithm, &value.to_be_bytes()[8 - algorithm.digest_bytes()..])
 }
 
 #[cfg(test)]

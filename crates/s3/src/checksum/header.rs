@@ -5,6 +5,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::header_single;
 use esker_types::{Checksum, ChecksumAlgorithm, ChecksumType, ObjectChecksum};
 use http::HeaderMap;
+use std::borrow::Cow;
 
 const PREFIX: &str = "x-amz-checksum-";
 /// Headers that share the prefix without being values.
@@ -114,7 +115,7 @@ pub fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm,
     }
 }
 
-fn single_value(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, String)>, S3Error> {
+fn single_value(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, Cow<'_, str>)>, S3Error> {
     let is_value = |name: &&str| name.starts_with(PREFIX) && !NOT_VALUES.contains(name);
     let mut names = headers.keys().map(http::HeaderName::as_str).filter(is_value);
     let Some(name) = names.next() else { return Ok(None) };

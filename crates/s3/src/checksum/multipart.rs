@@ -2,7 +2,7 @@
 //!
 //! Source: S3 user guide, "Composite and full object checksums"; s3-rules 7.
 
-use super::digests::{ChecksumState, crc_bytes, crc_of};
+use super::digests::{ChecksumState, crc_checksum, crc_of};
 use crate::md5::Md5;
 use esker_types::{Checksum, ChecksumAlgorithm, ChecksumType, ETag, ObjectChecksum};
 
@@ -61,7 +61,7 @@ pub fn multipart_checksum(
                 parts.iter().filter(|(_, length)| *length > 0).fold(nothing, |whole, (part, length)| {
                     crc_fast::checksum_combine(crc, whole, number(part), *length)
                 });
-            let value = Checksum::new(algorithm, crc_bytes(algorithm, whole));
+            let value = crc_checksum(algorithm, whole);
             let value = value.ok_or(PartsChecksumError::NotCombinable(algorithm))?;
             Ok(ObjectChecksum { value, composite_of: None })
         }

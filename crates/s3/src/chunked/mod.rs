@@ -10,9 +10,9 @@ mod header;
 pub use error::ChunkedError;
 
 use crate::auth::{ChunkSigner, TrailerMode};
+use crate::sha256::Sha256;
 use bytes::Bytes;
 use header::ChunkHeader;
-use sha2::{Digest as _, Sha256};
 
 /// Longest chunk header, in bytes: 16 hex digits, a signature, and room for extensions.
 const CHUNK_HEADER_BYTES_MAX: usize = 1024;
@@ -76,6 +76,11 @@ impl AwsChunkedDecoder {
             trailer_bytes: 0,
             trailers: Vec::new(),
         }
+    }
+
+    /// Whether chunks are signed, so that decoding takes their SHA-256.
+    pub(crate) fn is_signed(&self) -> bool {
+        matches!(self.mode, ChunkedMode::Signed(..))
     }
 
     /// Takes bytes off the front of `input` and returns the next piece of payload, never empty; `None` once
@@ -194,7 +199,7 @@ impl AwsChunkedDecoder {
     fn accept_chunk(&mut self, hasher: Sha256, signature: Option<String>) -> Result<(), ChunkedError> {
         let ChunkedMode::Signed(signer, _) = &mut self.mode else { return Ok(()) };
         let signature = signature.ok_or(ChunkedError::UnsignedChunk)?;
-        if signer.accept_chunk(hasher.finalize().into(), &signature) {
+        if signer.accept_chunk(hasher.finalize(), &signature) {
             Ok(())
         } else {
             Err(ChunkedError::SignatureMismatch)

@@ -45,7 +45,10 @@ impl ReadConditions {
     }
 
     fn parse(headers: &HeaderMap, prefix: &str) -> ReadConditions {
-        let text = |name: &str| header_text(headers, &format!("{prefix}{name}"));
+        let text = |name: &str| match prefix {
+            "" => header_text(headers, name),
+            _ => header_text(headers, &format!("{prefix}{name}")),
+        };
         // RFC 9110 13.1.3: a recipient must ignore the field if its value is not a valid date.
         let date = |name: &str| text(name).and_then(|value| parse_http_date(value.trim()));
         ReadConditions {

@@ -29,7 +29,8 @@ pub(super) fn copy_object(
         Directive::Replace => MetadataDirective::Replace(ObjectHeaders::parse(parts.headers)?),
     };
     // object-api 8
-    let tags = match directive(parts.headers, "x-amz-tagging-directive", header_single)? {
+    let single = |headers: &HeaderMap, name: &str| header_single(headers, name).map(String::from);
+    let tags = match directive(parts.headers, "x-amz-tagging-directive", single)? {
         Directive::Copy => TaggingDirective::Copy,
         Directive::Replace => TaggingDirective::Replace(tags(parts.headers)?),
     };

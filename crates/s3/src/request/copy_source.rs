@@ -45,7 +45,7 @@ impl CopySource {
             return Err(invalid());
         }
         let (bucket, at) = parse_name(bucket)?;
-        Ok(CopySource { bucket, key: parse_key(key.to_owned())?, version, at })
+        Ok(CopySource { bucket, key: parse_key(key)?, version, at })
     }
 }
 

@@ -15,7 +15,7 @@ impl PutObject {
     /// # Errors
     /// `InvalidArgument` without a key; `NotImplemented` for fields that ask for what is not there, as for headers.
     pub fn of_form(bucket: BucketName, form: &Form) -> Result<PutObject, S3Error> {
-        let key = parse_key(form.needed("key")?.to_owned())?;
+        let key = parse_key(form.needed("key")?)?;
         let (headers, query) = (form.headers()?, Query::default());
         let parts = HeadParts { query: &query, headers: &headers, caller: Caller::Signed };
         let operation = Operation::PutObject(object::put(bucket, key, parts)?);

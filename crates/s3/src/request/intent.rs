@@ -46,7 +46,7 @@ impl Intent {
     fn of_target(head: &RequestHead<'_>, hosting: &Hosting) -> Option<Intent> {
         let (query, (bucket, key)) = (Query::parse(head.query).ok()?, hosting.split(head).ok()?);
         let named = query.names().find(|name| subresource::KNOWN.contains(name)).unwrap_or_default();
-        let operation = match (bucket.as_str(), key) {
+        let operation = match (&*bucket, key) {
             _ if is_control(head) => return None,
             ("_esker", _) => return None,
             ("WriteGetObjectResponse", "") if *head.method == Method::POST => "WriteGetObjectResponse",

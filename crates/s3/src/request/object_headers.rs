@@ -73,7 +73,8 @@ impl ObjectHeaders {
 
     /// As name and value pairs, which an index can store without knowing what they mean.
     pub fn to_pairs(&self) -> Vec<(String, String)> {
-        let system = self.system().filter_map(|(name, value)| Some((name.to_string(), value.clone()?)));
+        let system =
+            self.system().filter_map(|(name, value)| value.clone().map(|value| (name.to_string(), value)));
         let user =
             self.user.iter().map(|(name, value)| (format!("{USER_METADATA_PREFIX}{name}"), value.clone()));
         system.chain(user).collect()
@@ -104,11 +105,11 @@ impl ObjectHeaders {
 
     /// The headers of a reply that carries the object; `Content-Type` is always there (s3-rules 6).
     pub fn reply_headers(&self) -> Vec<(HeaderName, HeaderValue)> {
-        let mut reply: Vec<_> = self
-            .to_pairs()
-            .iter()
-            .filter_map(|(name, value)| Some((HeaderName::try_from(name).ok()?, header_value(value)?)))
-            .collect();
+        let system = self.system().filter_map(|(name, value)| Some((name, header_value(value.as_ref()?)?)));
+        let user = self.user.iter().filter_map(|(name, value)| {
+            Some((HeaderName::try_from([USER_METADATA_PREFIX, name].concat()).ok()?, header_value(value)?))
+        });
+        let mut reply: Vec<_> = system.chain(user).collect();
         if self.content_type.is_none() {
             reply.push((header::CONTENT_TYPE, HeaderValue::from_static(DEFAULT_CONTENT_TYPE)));
         }
@@ -123,7 +124,7 @@ impl ObjectHeaders {
             (header::CONTENT_LANGUAGE, &self.content_language),
             (header::CACHE_CONTROL, &self.cache_control),
             (header::EXPIRES, &self.expires),
-            (HeaderName::from_static(WEBSITE_REDIRECT), &self.website_redirect),
+            (const { HeaderName::from_static(WEBSITE_REDIRECT) }, &self.website_redirect),
         ]
         .into_iter()
     }
@@ -131,6 +132,9 @@ impl ObjectHeaders {
 
 /// A header value from a text whose chars are bytes; `None` if one is not a byte or not allowed in a header.
 pub fn header_value(text: &str) -> Option<HeaderValue> {
+    if text.is_ascii() {
+        return HeaderValue::from_str(text).ok();
+    }
     let bytes: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
     HeaderValue::from_bytes(&bytes?).ok()
 }

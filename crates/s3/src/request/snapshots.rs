@@ -22,7 +22,7 @@ pub(super) fn parse(
     mfa: Option<String>,
 ) -> Result<BucketSnapshots, S3Error> {
     let period = |name| number(query, name, &(1..=PERIOD_SECONDS_MAX));
-    let key = || query.get("key").map(|key| parse_key(key.to_owned())).transpose();
+    let key = || query.get("key").map(parse_key).transpose();
     let (action, parameters): (SnapshotAction, &[&str]) = match (method, query.get("action")) {
         ("GET", None) => (SnapshotAction::List(key()?), &["key", "prefix"]),
         ("GET", Some("measure")) => {

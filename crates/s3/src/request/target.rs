@@ -7,6 +7,7 @@ use crate::request::view::parse_name;
 use esker_types::{BucketName, InvalidObjectKey, Moment, ObjectKey};
 use http::uri::Uri;
 use http::{HeaderMap, Method, header};
+use std::borrow::Cow;
 
 /// A request's head as it came over the wire: nothing is decoded or normalised.
 #[derive(Clone, Copy, Debug)]
@@ -49,6 +50,9 @@ pub struct Hosting {
 impl Hosting {
     /// The bucket that a host names, undecided whether it is valid.
     pub(crate) fn bucket_of(&self, host: &str) -> Option<String> {
+        if self.domains.is_empty() {
+            return None;
+        }
         let name = without_port(host).to_ascii_lowercase();
         let name = name.strip_suffix('.').unwrap_or(&name);
         if self.domains.iter().any(|domain| domain == name) {
@@ -69,15 +73,15 @@ impl Hosting {
     }
 
     /// The bucket's name and the raw key, both unchecked.
-    pub(super) fn split<'a>(&self, head: &RequestHead<'a>) -> Result<(String, &'a str), S3Error> {
+    pub(super) fn split<'a>(&self, head: &RequestHead<'a>) -> Result<(Cow<'a, str>, &'a str), S3Error> {
         let path = head.path.strip_prefix('/').ok_or(ErrorCode::InvalidUri)?;
         // A host that is not ASCII is not in `head.host`. If it names a bucket, the path must not be taken to name another.
         let garbled = head.headers.get(header::HOST).filter(|host| host.to_str().is_err()).map(latin1);
         Ok(match self.bucket_of(garbled.as_deref().unwrap_or(head.host)) {
-            Some(bucket) => (bucket, path),
+            Some(bucket) => (bucket.into(), path),
             None => {
                 let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
-                (decode(bucket, Plus::Literal).map_err(|_| ErrorCode::InvalidUri)?, key)
+                (decode_path(bucket)?, key)
             }
         })
     }
@@ -92,12 +96,19 @@ impl Hosting {
                 Err(ErrorCode::InvalidBucketName.into())
             };
         }
-        let key = decode(key, Plus::Literal).map_err(|_| ErrorCode::InvalidUri)?;
+        let key = decode_path(key)?;
         let (bucket, moment) = parse_name(&bucket)?;
         if key.is_empty() {
             return Ok((Resource::Bucket(bucket), moment));
         }
-        Ok((Resource::Object(bucket, parse_key(key)?), moment))
+        Ok((Resource::Object(bucket, parse_key(&key)?), moment))
+    }
+}
+
+fn decode_path(raw: &str) -> Result<Cow<'_, str>, ErrorCode> {
+    match raw.contains('%') {
+        true => decode(raw, Plus::Literal).map(Cow::Owned).map_err(|_| ErrorCode::InvalidUri),
+        false => Ok(raw.into()),
     }
 }
 
@@ -116,7 +127,7 @@ pub enum Resource {
 ///
 /// # Errors
 /// `KeyTooLongError` (s3-rules 9); `InvalidArgument` for the empty key.
-pub(crate) fn parse_key(text: String) -> Result<ObjectKey, S3Error> {
+pub(crate) fn parse_key(text: &str) -> Result<ObjectKey, S3Error> {
     let size = text.len();
     ObjectKey::parse(text).map_err(|error| match error {
         InvalidObjectKey::Empty => S3Error::message(ErrorCode::InvalidArgument, "The key must not be empty"),

@@ -78,7 +78,7 @@ pub(super) fn parse(
         ("GET", "esker-history") => {
             let version = match (query.get("key"), query.get("version")) {
                 (None, None) => None,
-                (Some(key), Some(id)) => Some((parse_key(key.to_owned())?, parse_version_id(id)?)),
+                (Some(key), Some(id)) => Some((parse_key(key)?, parse_version_id(id)?)),
                 _ => return Err(missing("key or version")),
             };
             Operation::GetBucketHistory(GetBucketHistory { bucket, version })

@@ -102,7 +102,7 @@ fn target(key: &str, version: Option<&str>, etag: Option<&str>) -> Result<Delete
     // An entry with an empty VersionId must not become a delete without one, nor the other way round. A malformed id
     // names no version.
     let version = version.map(parse_version_id).transpose().map_err(|_| ErrorCode::NoSuchVersion)?;
-    Ok(DeleteTarget { key: parse_key(key.to_owned())?, version, if_match: etag.map(parse_if_match) })
+    Ok(DeleteTarget { key: parse_key(key)?, version, if_match: etag.map(parse_if_match) })
 }
 
 #[cfg(test)]

@@ -3,9 +3,9 @@
 use crate::error::{ErrorCode, S3Error};
 use crate::events::EventFilter;
 use crate::notification::{NotificationConfiguration, NotificationRule, RuleForm, TargetArn};
+use crate::sha256::Sha256;
 use crate::xml::tree::Element;
 use esker_types::limits::KEY_BYTES_MAX;
-use sha2::{Digest as _, Sha256};
 
 const RULES_MAX: usize = 100;
 const EVENTS_MAX: usize = 100;
