@@ -16,6 +16,7 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, Timestamp};
 use hyper::http::header;
 use std::fmt;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Most derived keys that are kept: one for each access key and day.
@@ -23,12 +24,12 @@ const SIGNING_KEYS_MAX: usize = 4096;
 
 /// A secret access key. Its text appears in no log.
 #[derive(Clone, PartialEq, Eq)]
-pub struct SecretKey(String);
+pub struct SecretKey(Arc<str>);
 
 impl SecretKey {
     /// The key with this text.
     pub fn new(text: impl Into<String>) -> SecretKey {
-        SecretKey(text.into())
+        SecretKey(text.into().into())
     }
 
     /// Its text, which must not be logged.
@@ -48,8 +49,8 @@ impl fmt::Debug for SecretKey {
 pub struct Credential {
     /// The secret that signs.
     pub secret: SecretKey,
-    /// The account that it acts for.
-    pub account: String,
+    /// What sessions know the pair by.
+    pub digest: Arc<RootKeyDigest>,
 }
 
 /// The access keys that are known.
@@ -71,8 +72,9 @@ impl RootCredentials {
 
     /// The root key.
     pub fn new(access_key: impl Into<String>, secret: SecretKey) -> RootCredentials {
-        let credential = Credential { secret, account: RootCredentials::ACCOUNT.to_owned() };
-        RootCredentials { access_key: access_key.into(), credential }
+        let access_key = access_key.into();
+        let digest = Arc::new(RootKeyDigest::without_id(&access_key, &secret.0));
+        RootCredentials { access_key, credential: Credential { secret, digest } }
     }
 }
 
@@ -118,8 +120,12 @@ struct Known {
 /// A secret key of root, and what sessions know its pair by.
 type RootSecret = (SecretKey, Arc<RootKeyDigest>);
 
-/// A derived key is only good for the secret that it was derived from.
-type CachedKey = (SecretKey, SigningKey);
+/// A derived key is only good for the secret and the scope that it was derived from.
+struct CachedKey {
+    secret: SecretKey,
+    scope: CredentialScope,
+    key: SigningKey,
+}
 
 /// Verifies signatures.
 pub(crate) struct Authenticator {
@@ -128,7 +134,8 @@ pub(crate) struct Authenticator {
     identities: Arc<Identities>,
     hosting: Hosting,
     signature_v2: SignatureV2,
-    keys: Mutex<Generations<(String, CredentialScope), CachedKey>>,
+    /// By a hash of access key and scope, so that a lookup copies neither. A collision only costs a derivation.
+    keys: Mutex<Generations<u64, Arc<CachedKey>>>,
 }
 
 impl Authenticator {
@@ -278,20 +285,11 @@ impl Authenticator {
         arrival: Arrival<'_>,
         turn: usize,
     ) -> Result<Authenticated, S3Error> {
-        let access_key = signed.access_key().to_owned();
         let now = arrival.key_time(signed.session_token());
-        let Known { secret, caller, .. } = self.known(&access_key, signed.session_token(), now, turn)?;
-        let (key, cached) = self.signing_key(&access_key, &secret, signed.scope());
-        let scope = signed.scope().clone();
+        let Known { secret, caller, .. } =
+            self.known(signed.access_key(), signed.session_token(), now, turn)?;
         let (auth_type, time) = (auth_type(signed.place()), Some(timestamp(signed.time())));
-        let verified = signed.verify_with(&key)?;
-        if cached == Cached::No {
-            // Only now: a key derived for a scope that nobody signed for would let strangers fill the cache.
-            self.keys
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .insert((access_key, scope), (secret, key));
-        }
+        let verified = self.verify_with_secret(signed, secret)?;
         let signed = SignedBy { version: SignatureVersion::V4, auth_type, time };
         Ok(Authenticated { caller, payload: verified.payload, signed, access_key: verified.access_key })
     }
@@ -353,7 +351,7 @@ impl Authenticator {
                 return Err(unknown());
             }
             return Ok(Known {
-                secret: SecretKey(session.secret),
+                secret: SecretKey::new(session.secret),
                 caller: session.caller,
                 expires: Some(session.expires),
             });
@@ -366,7 +364,7 @@ impl Authenticator {
                 "The secret of this access key was lost with the cluster's identity key. Make a new one.";
             S3Error::message(ErrorCode::InvalidAccessKeyId, why).with_extra("AWSAccessKeyId", access_key)
         })?;
-        Ok(Known { secret: SecretKey(secret), caller, expires: None })
+        Ok(Known { secret: SecretKey::new(secret), caller, expires: None })
     }
 
     /// Whether root could still sign with the pair that obtained a session.
@@ -400,9 +398,8 @@ impl Authenticator {
         turn: usize,
     ) -> Result<Option<RootSecret>, S3Error> {
         let own = || {
-            let Credential { secret, .. } = self.credentials.lookup(access_key).filter(|_| turn == 0)?;
-            let pair = Arc::new(RootKeyDigest::without_id(access_key, &secret.0));
-            Some((secret, pair))
+            let Credential { secret, digest } = self.credentials.lookup(access_key).filter(|_| turn == 0)?;
+            Some((secret, digest))
         };
         let directory = self.identities.latest();
         let Some(keys) = directory.root_keys() else { return Ok(own()) };
@@ -421,28 +418,29 @@ impl Authenticator {
         if pairs.peek().is_none() {
             return Ok(None);
         }
-        let key = match (self.identities.key(), own()) {
-            (Ok(key), _) => key,
+        let key = match self.identities.key() {
+            Ok(key) => key,
             // The node gets the key in a moment, as when an upgrade was just finished. Its own pair counted until then.
-            (Err(_), Some(own)) if !is_suspect() => return Ok(Some(own)),
-            (Err(error), _) => return Err(error),
+            Err(error) => return own().filter(|_| !is_suspect()).map(Some).ok_or(error),
         };
         let opened = pairs.filter_map(|pair| pair.open(&key)).nth(turn);
-        Ok(opened.map(|(secret, pair)| (SecretKey::new(secret), Arc::clone(pair))))
+        Ok(opened.map(|(secret, pair)| (SecretKey(secret.into()), Arc::clone(pair))))
     }
 
-    fn signing_key(
-        &self,
-        access_key: &str,
-        secret: &SecretKey,
-        scope: &CredentialScope,
-    ) -> (SigningKey, Cached) {
-        let entry = (access_key.to_owned(), scope.clone());
-        let cached = self.keys.lock().unwrap_or_else(PoisonError::into_inner).get(&entry);
-        match cached {
-            Some((derived_from, key)) if derived_from == *secret => (key, Cached::Yes),
-            _ => (SigningKey::derive(&secret.0, scope), Cached::No),
+    fn verify_with_secret(&self, signed: SignedRequest, secret: SecretKey) -> Result<Verified, S3Error> {
+        let keys = || self.keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let slot = BuildHasherDefault::<DefaultHasher>::new().hash_one((signed.access_key(), signed.scope()));
+        let cached = keys().get(&slot);
+        if let Some(cached) =
+            cached.filter(|cached| cached.secret == secret && cached.scope == *signed.scope())
+        {
+            return signed.verify_with(&cached.key);
         }
+        let (key, scope) = (SigningKey::derive(&secret.0, signed.scope()), signed.scope().clone());
+        let verified = signed.verify_with(&key)?;
+        // Only now: a key derived for a scope that nobody signed for would let strangers fill the cache.
+        keys().insert(slot, Arc::new(CachedKey { secret, scope, key }));
+        Ok(verified)
     }
 }
 
@@ -461,10 +459,4 @@ fn version_2_refused() -> S3Error {
     let message = "This server refuses Signature Version 2 (--signature-v2 off). Please use AWS4-HMAC-SHA256; \
                    in boto3, set Config(signature_version='s3v4').";
     S3Error::message(ErrorCode::InvalidRequest, message)
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Cached {
-    Yes,
-    No,
 }

@@ -3,6 +3,7 @@
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hmac;
 use std::fmt;
+use std::sync::OnceLock;
 
 /// Seals the secrets of access keys and session tokens. It belongs to the cluster, and follows from no other key.
 #[derive(Clone)]
@@ -114,6 +115,24 @@ impl IdentityKey {
     }
 }
 
+/// The secret of one row, kept once it has been opened: each request needs it, and opening derives a key.
+#[derive(Default)]
+pub(crate) struct OpenedSecret(OnceLock<(IdentityKey, Option<String>)>);
+
+impl OpenedSecret {
+    /// The result of `open`, which is remembered for the first key only.
+    pub(crate) fn get(&self, key: &IdentityKey, open: impl Fn() -> Option<String>) -> Option<String> {
+        let (opened_by, secret) = self.0.get_or_init(|| (key.clone(), open()));
+        if opened_by.0 == key.0 { secret.clone() } else { open() }
+    }
+}
+
+impl fmt::Debug for OpenedSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("OpenedSecret")
+    }
+}
+
 fn only_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }
@@ -127,6 +146,14 @@ impl fmt::Debug for IdentityKey {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_opened_secret_is_remembered_for_its_identity_key_alone() {
+        let (opened, key) = (OpenedSecret::default(), IdentityKey([1; 32]));
+        assert_eq!(opened.get(&key, || Some("secret".to_owned())).as_deref(), Some("secret"));
+        assert_eq!(opened.get(&IdentityKey([2; 32]), || None), None);
+        assert_eq!(opened.get(&key, || None).as_deref(), Some("secret"));
+    }
 
     // access 57
     #[test]

@@ -2,7 +2,7 @@
 
 use super::{Caller, Directory, Tables};
 use crate::rows::{EntityId, KeyRow, KeyStatus, KeyUse, Row, RowName};
-use crate::seal::{IdentityKey, Purpose};
+use crate::seal::{IdentityKey, OpenedSecret, Purpose};
 use bytes::Bytes;
 use esker_access::{MalformedPolicy, Policy, PolicyKind};
 use esker_types::Timestamp;
@@ -26,6 +26,7 @@ pub struct AccessKey {
     /// Every request needs it, so it is put together only once for each version of the directory. Versions share their
     /// keys, so it comes with the tables that it was derived from.
     caller: RwLock<(Weak<Tables>, Option<Arc<Caller>>)>,
+    opened: OpenedSecret,
 }
 
 impl AccessKey {
@@ -37,6 +38,7 @@ impl AccessKey {
             row: Arc::new(row),
             policy: policy.map(Arc::new),
             caller: RwLock::default(),
+            opened: OpenedSecret::default(),
         })
     }
 
@@ -66,7 +68,8 @@ impl AccessKey {
 
     /// The secret key, to check signatures with. `None`: it was sealed with another key than this.
     pub fn secret(&self, key: &IdentityKey) -> Option<String> {
-        String::from_utf8(key.open(Purpose::AccessKey, &self.id, &self.row.secret)?).ok()
+        self.opened
+            .get(key, || String::from_utf8(key.open(Purpose::AccessKey, &self.id, &self.row.secret)?).ok())
     }
 
     /// Whether requests may be signed with it at this time: it is active, and if it is the key of a service, it hasn't expired.
