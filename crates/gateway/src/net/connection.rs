@@ -7,6 +7,8 @@ use super::port::{Peer, Port};
 use super::transport::tls_version;
 use crate::settings::Limits;
 use crate::telemetry::Meter;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use hyper::body::Incoming;
 use hyper::http::Request;
 use hyper::service::service_fn;
@@ -18,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 /// Largest read buffer of an HTTP/1.1 connection in bytes: large enough that a fast upload is not cut into
@@ -110,11 +112,11 @@ impl Connection {
         });
         let connection = builder.serve_connection(TokioIo::new(transport), service);
         tokio::pin!(connection);
-        // The protocol is guessed from the first bytes, and no timer of hyper's runs while they are awaited.
-        let timer = sleep(limits.header_read);
-        tokio::pin!(timer);
-        let mut begun = 0;
-        let mut ending = false;
+        // In a set, so that they are polled only when they wake: each poll of a token takes locks that all connections share.
+        let mut endings = FuturesUnordered::from_iter([
+            await_ending(peer, &limits, &activity, &shutdown).left_future(),
+            abort.cancelled().map(|()| Ending::Now).right_future(),
+        ]);
         loop {
             tokio::select! {
                 ended = connection.as_mut() => {
@@ -123,33 +125,51 @@ impl Connection {
                     }
                     return;
                 }
-                () = shutdown.cancelled(), if !ending => {
-                    ending = true;
-                    connection.as_mut().graceful_shutdown();
-                }
-                () = activity.displaced.cancelled(), if !ending => {
-                    if activity.begun.load(Ordering::Relaxed) == 0 {
-                        return tracing::debug!(%peer, "a silent connection made room for another");
-                    }
-                    ending = true;
-                    connection.as_mut().graceful_shutdown();
-                }
-                () = timer.as_mut(), if !ending => {
-                    let seen = activity.begun.load(Ordering::Relaxed);
-                    if seen == 0 {
-                        tracing::debug!(%peer, "a connection sent no request in time");
-                        return;
-                    }
-                    if seen == begun && activity.running.load(Ordering::Relaxed) == 0 {
-                        ending = true;
-                        connection.as_mut().graceful_shutdown();
-                    }
-                    begun = seen;
-                    timer.as_mut().reset(Instant::now() + limits.keep_alive);
-                }
-                () = abort.cancelled() => return,
+                ending = endings.next() => match ending {
+                    Some(Ending::AfterRequests) => connection.as_mut().graceful_shutdown(),
+                    Some(Ending::Now) | None => return,
+                },
             }
         }
+    }
+}
+
+/// When the server closes a connection.
+enum Ending {
+    AfterRequests,
+    Now,
+}
+
+/// Waits until the server shuts down, or the connection is displaced or idle.
+async fn await_ending(
+    peer: SocketAddr,
+    limits: &Limits,
+    activity: &Activity,
+    shutdown: &CancellationToken,
+) -> Ending {
+    // The protocol is guessed from the first bytes, and no timer of hyper's runs while they are awaited.
+    let (mut pause, mut begun) = (limits.header_read, 0);
+    loop {
+        tokio::select! {
+            () = shutdown.cancelled() => return Ending::AfterRequests,
+            () = activity.displaced.cancelled() => {
+                if activity.begun.load(Ordering::Relaxed) > 0 {
+                    return Ending::AfterRequests;
+                }
+                tracing::debug!(%peer, "a silent connection made room for another");
+                return Ending::Now;
+            }
+            () = sleep(pause) => {}
+        }
+        let seen = activity.begun.load(Ordering::Relaxed);
+        if seen == 0 {
+            tracing::debug!(%peer, "a connection sent no request in time");
+            return Ending::Now;
+        }
+        if seen == begun && activity.running.load(Ordering::Relaxed) == 0 {
+            return Ending::AfterRequests;
+        }
+        (pause, begun) = (limits.keep_alive, seen);
     }
 }
 
