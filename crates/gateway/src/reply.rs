@@ -1,8 +1,8 @@
 //! Replies: their bodies, and the headers that all of them carry.
 
 use bytes::Bytes;
-use esker_objects::headers::{VERSION_ID, ascii};
-use esker_types::{ObjectChecksum, VersionId};
+use esker_objects::headers::{VERSION_ID, ascii, displayed};
+use esker_types::{ETag, ObjectChecksum, VersionId};
 use futures::{Stream, StreamExt as _};
 use http_body::{Body, Frame, SizeHint};
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
@@ -47,6 +47,8 @@ pub enum ReplyBody {
         /// How many are still to come.
         remaining: u64,
     },
+    /// A stream that has failed.
+    Aborted,
 }
 
 impl Body for ReplyBody {
@@ -57,20 +59,27 @@ impl Body for ReplyBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, ReadAborted>>> {
-        match self.get_mut() {
-            ReplyBody::Empty => Poll::Ready(None),
-            ReplyBody::Full(bytes) => Poll::Ready(bytes.take().map(|bytes| Ok(Frame::data(bytes)))),
-            ReplyBody::Chunked(pieces) => pieces.poll_recv(cx).map_ok(Frame::data),
-            ReplyBody::Stream { remaining: 0, .. } => Poll::Ready(None),
+        let this = self.get_mut();
+        let piece = match this {
+            ReplyBody::Aborted => return Poll::Ready(Some(Err(ReadAborted))),
+            ReplyBody::Empty | ReplyBody::Stream { remaining: 0, .. } => None,
+            ReplyBody::Full(bytes) => bytes.take().map(Ok),
+            ReplyBody::Chunked(pieces) => ready!(pieces.poll_recv(cx)),
             ReplyBody::Stream { pieces, remaining } => {
                 let piece = ready!(pieces.poll_recv(cx)).unwrap_or(Err(ReadAborted));
-                let piece = piece.and_then(|piece| {
+                Some(piece.and_then(|piece| {
                     *remaining = remaining.checked_sub(piece.len() as u64).ok_or(ReadAborted)?;
-                    Ok(Frame::data(piece))
-                });
-                Poll::Ready(Some(piece))
+                    Ok(piece)
+                }))
             }
+        };
+        if let Some(Err(ReadAborted)) = piece {
+            // On an error hyper drops what it has buffered, which may include the head. A pause makes it flush first.
+            *this = ReplyBody::Aborted;
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
         }
+        Poll::Ready(piece).map_ok(Frame::data)
     }
 
     fn is_end_stream(&self) -> bool {
@@ -81,7 +90,7 @@ impl Body for ReplyBody {
         SizeHint::with_exact(match self {
             ReplyBody::Empty | ReplyBody::Full(None) => 0,
             ReplyBody::Full(Some(bytes)) => bytes.len() as u64,
-            ReplyBody::Chunked(_) => return SizeHint::default(),
+            ReplyBody::Chunked(_) | ReplyBody::Aborted => return SizeHint::default(),
             ReplyBody::Stream { remaining, .. } => *remaining,
         })
     }
@@ -173,6 +182,12 @@ pub(crate) trait ReplyExt: Sized {
     /// Adds a header whose text we made, so that it is known to be visible ASCII.
     fn with(self, name: HeaderName, value: impl AsRef<str>) -> Self;
 
+    /// Adds a header.
+    fn with_value(self, name: HeaderName, value: HeaderValue) -> Self;
+
+    /// Adds `ETag`.
+    fn with_etag(self, etag: &ETag) -> Self;
+
     /// Adds `x-amz-version-id` if there is an id to show.
     fn with_version(self, version: Option<VersionId>) -> Self;
 
@@ -181,14 +196,22 @@ pub(crate) trait ReplyExt: Sized {
 }
 
 impl ReplyExt for Reply {
-    fn with(mut self, name: HeaderName, value: impl AsRef<str>) -> Reply {
-        self.headers_mut().insert(name, ascii(value.as_ref()));
+    fn with(self, name: HeaderName, value: impl AsRef<str>) -> Reply {
+        self.with_value(name, ascii(value.as_ref()))
+    }
+
+    fn with_value(mut self, name: HeaderName, value: HeaderValue) -> Reply {
+        self.headers_mut().insert(name, value);
         self
+    }
+
+    fn with_etag(self, etag: &ETag) -> Reply {
+        self.with_value(header::ETAG, displayed(format_args!("\"{etag}\"")))
     }
 
     fn with_version(self, version: Option<VersionId>) -> Reply {
         match version {
-            Some(version) => self.with(VERSION_ID, version.to_string()),
+            Some(version) => self.with_value(VERSION_ID, displayed(version)),
             None => self,
         }
     }
@@ -197,7 +220,7 @@ impl ReplyExt for Reply {
         let Some(checksum) = checksum else { return self };
         let name = esker_s3::checksum::header_name(checksum.value.algorithm());
         self.with(HeaderName::from_static(name), esker_s3::checksum::object_to_text(checksum))
-            .with(CHECKSUM_TYPE, checksum.checksum_type().name())
+            .with_value(CHECKSUM_TYPE, HeaderValue::from_static(checksum.checksum_type().name()))
     }
 }
 

@@ -45,9 +45,12 @@ pub(crate) struct RequestBody {
     loan: Option<Loan>,
 }
 
-/// A copy of what was read of a lent body, and the way back to its owner.
+/// What was read of a lent body, and the way back to its owner.
 struct Loan {
-    read: Vec<u8>,
+    /// The first piece, which is usually the only one.
+    first: Option<Bytes>,
+    /// A copy of the others, since each small piece would keep a whole buffer of the connection.
+    rest: Vec<u8>,
     owner: oneshot::Sender<RequestBody>,
 }
 
@@ -116,7 +119,7 @@ impl RequestBody {
     /// The same for a small body that may have to be read twice. Once the first is dropped, the receiver has it from the start.
     pub(crate) fn lend(&mut self) -> (RequestBody, oneshot::Receiver<RequestBody>) {
         let (mut lent, (owner, returned)) = (self.take(), oneshot::channel());
-        lent.loan = Some(Loan { read: Vec::new(), owner });
+        lent.loan = Some(Loan { first: None, rest: Vec::new(), owner });
         (lent, returned)
     }
 
@@ -140,9 +143,11 @@ impl RequestBody {
             Some(replay) => Some(replay),
             None => self.receive().await?,
         };
-        // A copy, since each small piece would keep a whole buffer of the connection.
         if let (Some(loan), Some(data)) = (&mut self.loan, &next) {
-            loan.read.extend_from_slice(data);
+            match loan.first {
+                None => loan.first = Some(data.clone()),
+                Some(_) => loan.rest.extend_from_slice(data),
+            }
         }
         Ok(next)
     }
@@ -194,9 +199,11 @@ impl Source for RequestBody {
 
 impl Drop for RequestBody {
     fn drop(&mut self) {
-        if let Some(Loan { read, owner }) = self.loan.take() {
+        if let Some(Loan { first, rest, owner }) = self.loan.take() {
             let mut body = self.take();
-            body.replay = Some(Bytes::from(read)).filter(|read| !read.is_empty()).or(body.replay.take());
+            let read =
+                first.map(|first| if rest.is_empty() { first } else { [&first[..], &rest].concat().into() });
+            body.replay = read.or(body.replay.take());
             // If its owner has gone, it is dropped like any other.
             drop(owner.send(body));
         }
@@ -226,6 +233,33 @@ async fn drain(mut incoming: BodySource) {
         match left.checked_sub(length) {
             Some(rest) => left = rest,
             None => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use http_body::Frame;
+    use http_body_util::StreamBody;
+
+    #[tokio::test]
+    async fn a_lent_body_comes_back_whole_however_much_of_it_was_read() {
+        for reads in 0..=4 {
+            let frames =
+                ["a", "bc", "def"].map(|piece| Ok::<_, std::io::Error>(Frame::data(Bytes::from(piece))));
+            let source = esker_client::Body::stream(StreamBody::new(futures::stream::iter(frames)));
+            let (mut lent, returned) =
+                RequestBody::new(Either::Right(source), &HeaderMap::new(), &Limits::default()).lend();
+            for _ in 0..reads {
+                lent.next().await.unwrap();
+            }
+            drop(lent);
+            let (mut body, mut whole) = (returned.await.unwrap(), Vec::new());
+            while let Some(piece) = body.next().await.unwrap() {
+                whole.extend_from_slice(&piece);
+            }
+            assert_eq!(whole, b"abcdef", "after {reads} reads");
         }
     }
 }

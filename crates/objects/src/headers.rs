@@ -2,6 +2,8 @@
 
 use esker_types::Timestamp;
 use http::{HeaderName, HeaderValue};
+use std::fmt::Display;
+use std::io::Write as _;
 
 /// `x-amz-version-id`
 pub const VERSION_ID: HeaderName = HeaderName::from_static("x-amz-version-id");
@@ -17,7 +19,28 @@ pub fn ascii(text: &str) -> HeaderValue {
     value.unwrap_or(HeaderValue::from_static(""))
 }
 
+/// The same of a value's text. A short one costs a single allocation.
+pub fn displayed(value: impl Display) -> HeaderValue {
+    let mut bytes = [0; 64];
+    let mut rest = &mut bytes[..];
+    let unused = write!(rest, "{value}").map(|()| rest.len());
+    let short = unused.ok().and_then(|unused| HeaderValue::from_bytes(&bytes[..bytes.len() - unused]).ok());
+    short.unwrap_or_else(|| ascii(&value.to_string()))
+}
+
 /// A time as headers write it.
 pub fn http_date(time: Timestamp) -> HeaderValue {
-    ascii(&esker_s3::times::format_http_date(time))
+    HeaderValue::try_from(esker_s3::times::format_http_date(time)).expect("a date is visible ASCII")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_displayed_value_is_complete_at_any_length() {
+        for text in (0..130).map(|length| "x".repeat(length)) {
+            assert_eq!(displayed(format_args!("<{text}>")), format!("<{text}>"));
+        }
+    }
 }

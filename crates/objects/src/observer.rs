@@ -131,9 +131,13 @@ pub fn timed<F: Future>(stage: Stage, work: F) -> impl Future<Output = F::Output
     work.inspect(move |_| drop(timer))
 }
 
-/// Spawns a task that continues this task's work in a stage, with the same observer.
+/// Continues this task's work in a stage, with the same observer. It runs here until it first has to wait, and only then
+/// becomes a task.
 pub fn spawn(stage: Stage, work: impl Future<Output = ()> + Send + 'static) {
-    let work = work.instrument(stage_span(stage));
+    let mut work = Box::pin(work.instrument(stage_span(stage)));
+    if work.as_mut().now_or_never().is_some() {
+        return;
+    }
     match CURRENT.try_with(Current::clone) {
         Ok(current) => tokio::spawn(CURRENT.scope(current, work).in_current_span()),
         Err(_) => tokio::spawn(work.in_current_span()),

@@ -6,7 +6,7 @@ use crate::reply::{CHECKSUM_TYPE, PARTS_COUNT, Reply, ReplyExt as _, empty};
 use esker_access::Action;
 use esker_index::query::Detail;
 use esker_objects::find_version::{FoundObject, Wanted};
-use esker_objects::headers::{ascii, http_date};
+use esker_objects::headers::{ascii, displayed, http_date};
 use esker_objects::route::BucketRef;
 use esker_rpc::StorageError;
 use esker_s3::checksum::{header_name, to_text};
@@ -67,7 +67,7 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
             }
             Err(error) => {
                 let cause = error.cause.to_string();
-                let error = cx.core.explain_read(&object, error).await;
+                let error = Box::pin(cx.core.explain_read(&object, error)).await;
                 let (key, version) = (&object.key, &object.version);
                 match error.code {
                     ErrorCode::InternalError => {
@@ -119,7 +119,9 @@ fn plan(cx: OpContext<'_>, read: &ReadObject, object: &FoundObject) -> Result<Re
         reply = reply.with(STORAGE_CLASS, class.name());
     }
     let length = range.map_or(0, |range| range.length());
-    reply = reply.with(header::ACCEPT_RANGES, "bytes").with(header::CONTENT_LENGTH, length.to_string());
+    reply = reply
+        .with_value(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"))
+        .with_value(header::CONTENT_LENGTH, displayed(length));
     if status == StatusCode::PARTIAL_CONTENT
         && let Some(range) = range
     {
@@ -163,9 +165,7 @@ fn with_checksum(reply: Reply, selection: &Selection, object: &FoundObject) -> R
 
 /// The headers that name the version.
 fn identified(status: StatusCode, object: &FoundObject) -> Reply {
-    let mut reply = empty(status)
-        .with(header::ETAG, object.record.etag.quoted())
-        .with_version(object.shown_version.clone());
+    let mut reply = empty(status).with_etag(&object.record.etag).with_version(object.shown_version.clone());
     reply.headers_mut().insert(header::LAST_MODIFIED, http_date(object.last_modified));
     reply
 }

@@ -161,7 +161,22 @@ pub(crate) async fn run(
             };
         }
     };
-    // What moves bodies is large, and in boxes of its own: a request is copied several times before it is worked on.
+    match operation {
+        Operation::GetObject(input) => get_object::get(cx, &input.read).await,
+        Operation::HeadObject(input) => get_object::head(cx, &input.read).await,
+        other => Box::pin(run_other(cx, other, document, sent_to, admission, recheck)).await,
+    }
+}
+
+/// The less frequent operations. They are kept apart so that a read's future and stack frame don't grow with them.
+async fn run_other(
+    cx: OpContext<'_>,
+    operation: Operation,
+    document: Document,
+    sent_to: SentTo<'_>,
+    admission: Admission<'_>,
+    recheck: &dyn Recheck,
+) -> Result<Reply, S3Error> {
     match operation {
         Operation::ListBuckets(input) => Box::pin(bucket::list(cx, &input)).await,
         Operation::CreateBucket(input) => Box::pin(bucket::create(cx, &input, &document)).await,
@@ -184,12 +199,12 @@ pub(crate) async fn run(
         Operation::ListObjectVersions(input) => list_object_versions::run(cx, &input).await,
         Operation::ListMultipartUploads(input) => multipart::list_uploads(cx, &input).await,
         Operation::DeleteObjects(input) => Box::pin(delete_objects::run(cx, &input, document)).await,
-        Operation::GetObject(input) => get_object::get(cx, &input.read).await,
-        Operation::HeadObject(input) => get_object::head(cx, &input.read).await,
-        // These are uploads. A form's signature is in its body, so the service answers it on its own.
-        Operation::PutObject(_) | Operation::UploadPart(_) | Operation::PostObject(_) => {
-            Err(ErrorCode::InternalError.into())
-        }
+        // `run` takes reads and uploads. A form's signature is in its body, so the service answers it on its own.
+        Operation::GetObject(_)
+        | Operation::HeadObject(_)
+        | Operation::PutObject(_)
+        | Operation::UploadPart(_)
+        | Operation::PostObject(_) => Err(ErrorCode::InternalError.into()),
         Operation::CopyObject(input) => Box::pin(copy_object::run(cx, input, recheck)).await,
         Operation::DeleteObject(input) => delete_object::run(cx, &input).await,
         Operation::ObjectAnnotations(input) => object_annotations::run(cx, &input).await,

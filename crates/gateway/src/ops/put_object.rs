@@ -10,13 +10,13 @@ use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_s3::S3Error;
 use esker_s3::body::{BodyPlan, BodyReader};
 use esker_s3::request::operation::PutObject;
-use hyper::http::{StatusCode, header};
+use hyper::http::StatusCode;
 
 pub(super) async fn run(cx: OpContext<'_>, input: PutObject, body: UploadBody<'_>) -> Result<Reply, S3Error> {
     let expiring = cx.expiring(&input.key);
     let (written, encryption) = write(cx, input, body.body, body.plan).await?;
     let reply = empty(StatusCode::OK)
-        .with(header::ETAG, written.etag.quoted())
+        .with_etag(&written.etag)
         .with_version(unless_null(written.shown_id.as_ref()))
         .with_checksum(written.checksum.as_ref());
     Ok(cx.announce_written(encryption.on(reply), expiring, &written).await)

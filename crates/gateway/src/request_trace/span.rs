@@ -20,6 +20,9 @@ pub(crate) fn request_span<B>(request: &Request<B>, id: u64, now: Timestamp) -> 
         otel.kind = trace::exporting().then_some("server"),
     );
     trace::begin(&span, place);
+    if !trace::exporting() {
+        return span;
+    }
     span.in_scope(|| {
         trace::describe(|about| {
             about.name(request.method().to_string());

@@ -30,7 +30,7 @@ use crate::telemetry::{Meter, RequestMeter};
 use crate::throttle::Throttle;
 use esker_client::api::{Area, Call, Row};
 use esker_objects::authorize::Knowledge;
-use esker_objects::headers::{ascii, http_date};
+use esker_objects::headers::{displayed, http_date};
 use esker_objects::observer;
 use esker_rpc::AdminApi;
 use esker_s3::request::minio::MinioRequest;
@@ -163,10 +163,11 @@ impl S3Service {
             scheme,
             knowledge: Knowledge::Current,
         };
-        let id = RequestId(id).to_string();
+        let id_header = displayed(RequestId(id));
+        let id = id_header.to_str().unwrap_or_default();
         let website = self.website_of(arrival);
         let result = match (self.let_in(arrival), &website) {
-            (Ok(()), None) => self.dispatch(arrival, &mut body, &id, &mut progress).await,
+            (Ok(()), None) => self.dispatch(arrival, &mut body, id, &mut progress).await,
             (Ok(()), Some(bucket)) => {
                 Ok(Box::pin(self.visit(arrival, bucket, &mut body, &mut progress)).await)
             }
@@ -175,7 +176,7 @@ impl S3Service {
         let is_understood = progress.operation != UNKNOWN;
         let mut reply = result.unwrap_or_else(|error| {
             let error = if website.is_none() { self.attribute(&head, error, &mut progress) } else { error };
-            error_reply(&head, &error, &id)
+            error_reply(&head, &error, id)
         });
         if head.headers.contains_key(header::ORIGIN) && head.method != Method::OPTIONS {
             let is_stranger = !is_understood || website.is_some() && reply.status().is_client_error();
@@ -190,7 +191,11 @@ impl S3Service {
             reply.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         let took = self.core.clock.monotonic().saturating_sub(began);
-        finish(&id, arrived_at.plus_millis(u64::try_from(took.as_millis()).unwrap_or(u64::MAX)), &mut reply);
+        finish(
+            id_header,
+            arrived_at.plus_millis(u64::try_from(took.as_millis()).unwrap_or(u64::MAX)),
+            &mut reply,
+        );
         request_trace::answered(&reply);
         log(&head, progress.operation, reply.status(), took);
         in_flight.answer(progress.operation, reply.status(), took);
@@ -329,9 +334,8 @@ impl S3Service {
 }
 
 /// The headers that every reply has.
-fn finish(id: &str, now: Timestamp, reply: &mut Reply) {
+fn finish(id: HeaderValue, now: Timestamp, reply: &mut Reply) {
     let headers = reply.headers_mut();
-    let id = ascii(id);
     // SDKs log both ids. One is enough to find a request here.
     headers.insert(EXTENDED_REQUEST_ID, id.clone());
     headers.insert(REQUEST_ID, id);

@@ -15,7 +15,7 @@ use esker_index::command::{SeenVersion, Target};
 use esker_index::query::{GetStoredVersion, VersionAnswer, VersionEntry};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, BucketName, FormatLevel, Moment, ObjectKey, Sequence, SnapshotName, VersionId};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 /// A version as a request names it, perhaps as of a moment.
 pub(super) type Named<'q> = (&'q BucketName, &'q ObjectKey, Option<&'q VersionId>, Option<Moment>);
@@ -27,6 +27,9 @@ pub(super) struct Existing {
     /// Where access control lists count.
     access: Option<(CanonicalId, Acl)>,
 }
+
+/// Stands for a version that has no say in the decision, as in most.
+static IRRELEVANT: LazyLock<Arc<Existing>> = LazyLock::new(Arc::default);
 
 /// What was looked up for a request.
 #[derive(Default)]
@@ -169,7 +172,7 @@ impl Sender<'_> {
                 // In a box, since few policies ask for this and every request would be larger for it.
                 Box::pin(self.look_up(action, owner, object)).await
             }
-            _ => Ok(Arc::default()),
+            _ => Ok(Arc::clone(&IRRELEVANT)),
         }
     }
 
@@ -182,7 +185,7 @@ impl Sender<'_> {
     ) -> Result<Arc<Existing>, S3Error> {
         let tags = match object.filter(|_| self.asks_for_tags(action, bucket)) {
             Some(object) => Box::pin(self.look_up(action, Owner::Bucket(bucket), object)).await?.tags.clone(),
-            None if !bucket.has_acls() => return Ok(Arc::default()),
+            None if !bucket.has_acls() => return Ok(Arc::clone(&IRRELEVANT)),
             None => Vec::new(),
         };
         Ok(Arc::new(Existing::to_be(bucket, tags)))
@@ -211,9 +214,9 @@ impl Sender<'_> {
         owner: Owner<'_>,
         (key, version): (&ObjectKey, Option<&VersionId>),
     ) -> Result<Arc<Existing>, S3Error> {
-        let Owner::Bucket(bucket) = owner else { return Ok(Arc::default()) };
+        let Owner::Bucket(bucket) = owner else { return Ok(Arc::clone(&IRRELEVANT)) };
         if !self.depends_on_version(action, owner) {
-            return Ok(Arc::default());
+            return Ok(Arc::clone(&IRRELEVANT));
         }
         let known = self.seen.find(bucket.id, key, version);
         known.map(|(_, existing)| existing).ok_or(ErrorCode::AccessDenied.into())
@@ -268,7 +271,7 @@ impl Sender<'_> {
         owner: Owner<'_>,
         (name, key, version, at): Named<'_>,
     ) -> Result<Arc<Existing>, S3Error> {
-        let Owner::Bucket(bucket) = owner else { return Ok(Arc::default()) };
+        let Owner::Bucket(bucket) = owner else { return Ok(Arc::clone(&IRRELEVANT)) };
         let own = &bucket.account.canonical;
         if let Some(moment) = at {
             // Nothing changes it any more.
@@ -287,7 +290,7 @@ impl Sender<'_> {
             return Ok(existing);
         }
         let Some((id, answer)) = self.objects.attached(&bucket.bound, key, version).await? else {
-            return Ok(Arc::default());
+            return Ok(Arc::clone(&IRRELEVANT));
         };
         let target = Target { bucket: id, key: key.clone() };
         let state = answer.found.as_ref().map(|found| found.record.state(found.sequence));
