@@ -167,8 +167,13 @@ impl Core {
 
     /// `fdatasync`, timed. A failure retires the disk.
     pub(crate) fn sync_file(&self, file: &dyn DiskFile) -> Result<(), StorageError> {
+        self.timed(|| file.sync_data()).map_err(|error| self.retire(&error.to_string()))
+    }
+
+    /// Measures a call that waits until the device has taken data.
+    pub(crate) fn timed(&self, call: impl FnOnce() -> DiskResult<()>) -> DiskResult<()> {
         let start = self.clock.monotonic();
-        file.sync_data().map_err(|error| self.retire(&error.to_string()))?;
+        call()?;
         let taken = self.clock.monotonic().saturating_sub(start);
         self.sync_seconds
             .get_or_init(|| metrics::histogram!(telemetry::FSYNC_SECONDS, "disk" => self.label.clone()))

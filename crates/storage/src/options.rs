@@ -78,7 +78,7 @@ impl StorageOptions {
         }
     }
 
-    /// Runs and ranges of at least this size bypass the page cache. Padding such a run takes at most 2 % of its size. The
+    /// Runs and ranges of at least this size bypass the page cache. Such a run is padded by at most 2 % at each end. The
     /// tiny segments of simulations scale it down.
     pub(crate) fn direct_bytes_min(&self) -> u64 {
         (self.segment_bytes / 16).clamp(48 << 10, 192 << 10)

@@ -1,4 +1,4 @@
-//! The data of a fragment in the pieces that it came in. To copy them together would take longer than their checksums.
+//! The data of a fragment in the pieces that it came in. They are copied together when their run is written.
 
 use bytes::{Bytes, BytesMut};
 

@@ -106,7 +106,7 @@ impl Putter<'_> {
         // Only the committer's check counts. This one spares the sender a body, so that it can try again.
         self.core.fences.check(blob, kind)?;
         let closing = self.core.closing.clone();
-        let (write, small) = tokio::select! {
+        let (write, small, body_ended) = tokio::select! {
             biased;
             () = closing.cancelled() => Err(StorageError::Failed("the store is closed".into())),
             write = self.receive(blob, kind, body) => write,
@@ -114,10 +114,10 @@ impl Putter<'_> {
         }?;
         let unwritten = small.as_ref().map_or(&[][..], |small| &small.fragments);
         let length = write.length + unwritten.iter().map(|data| data.len() as u64).sum::<u64>();
-        let (priority, began) = (Priority::current(), Instant::now());
+        let priority = Priority::current();
         self.core.clients.attribute(write.fragments().len() + unwritten.len(), priority);
         self.commit(write, small).await?;
-        self.core.clients.hold_back(began, priority).await;
+        self.core.clients.hold_back(body_ended, priority).await;
         Ok(length)
     }
 
@@ -151,13 +151,13 @@ impl Putter<'_> {
     }
 
     /// Writes the body, or returns it if it is small. A full buffer waits for the next byte, because only then it is known not
-    /// to be the last.
+    /// to be the last. Also returns when the body ended: from then on, the put waits only for the disk.
     async fn receive(
         self,
         blob: BlobId,
         kind: PutKind,
         mut body: BlobBody,
-    ) -> Result<(Box<Write>, Option<SmallBlob>), StorageError> {
+    ) -> Result<(Box<Write>, Option<SmallBlob>, Instant), StorageError> {
         let permit = self.limits.buffers.clone().acquire_owned().await.map_err(closed)?;
         let id = self.core.random.u64();
         let requests = self.committer.requests().clone();
@@ -198,14 +198,15 @@ impl Putter<'_> {
             }
         }
         run.fragments.push(buffer);
+        let ended = Instant::now();
         let write = write.wait().await?;
-        if total <= SMALL_BYTES_MAX {
+        if total <= SMALL_BYTES_MAX && write.length == 0 {
             let memory = (permit, run.lease.map(|(lease, _)| lease));
-            return Ok((write, Some(SmallBlob { fragments: run.fragments, _memory: memory })));
+            return Ok((write, Some(SmallBlob { fragments: run.fragments, _memory: memory }), ended));
         }
         let write = self.flush(Writer::Idle(write), run, FragmentKind::Last).await?.wait().await?;
         debug_assert_eq!(write.phase, Phase::Complete);
-        Ok((write, None))
+        Ok((write, None, ended))
     }
 
     /// Starts writing a run, whose final fragment is of the kind `end`.

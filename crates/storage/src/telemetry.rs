@@ -33,7 +33,7 @@ esker_metric::catalogue! {
     pub(crate) LIVE_BYTES = gauge("esker_storage_live_bytes",
         "Bytes of segment files that belong to stored blobs").by(DISK);
     pub(crate) DEAD_BYTES = gauge("esker_storage_dead_bytes",
-        "Bytes of full segment files that no longer belong to a blob; compaction frees them").by(DISK);
+        "Bytes of full segment files that belong to no blob: deleted data, which compaction frees, and padding").by(DISK);
     pub(crate) PUTS = counter("esker_storage_puts_total", "Blobs stored");
     pub(crate) PUT_BYTES = counter("esker_storage_put_bytes_total", "Bytes of blobs stored");
     pub(crate) DELETES = counter("esker_storage_deletes_total", "Blobs whose deletion was requested");
@@ -42,7 +42,7 @@ esker_metric::catalogue! {
     pub(crate) REFUSED_FULL = counter("esker_storage_refused_full_total",
         "Puts refused because the disks were full");
     pub(crate) FSYNC_SECONDS = seconds("esker_storage_fsync_duration_seconds",
-        "Duration of an fdatasync of a segment").by(DISK);
+        "Duration of an fdatasync of a segment, or of a direct write to it").by(DISK);
     pub(crate) BATCH_REQUESTS = counts("esker_storage_commit_batch_requests",
         "Requests that shared one commit and its fdatasyncs");
     pub(crate) SCRUB_BYTES = counter("esker_storage_scrub_bytes_total", "Bytes read by scrubbing");

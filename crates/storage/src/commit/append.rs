@@ -11,9 +11,10 @@ use crate::log::{Pin, Purpose, Slot, storage_error};
 use crate::pieces::Pieces;
 use esker_env::{Buffer, PAGE_BYTES};
 use esker_rpc::StorageError;
+use std::io::ErrorKind;
 
 /// Bounds the buffer of one write. The longest run of a put fits.
-const RUN_BYTES_MAX: u64 = 2560 << 10;
+pub(super) const RUN_BYTES_MAX: u64 = 2560 << 10;
 
 /// Writes the fragments. `placed` learns of each one's place first, since even a failed write may leave it there.
 pub(super) fn append(
@@ -43,13 +44,15 @@ pub(super) fn append(
             entries.push(Entry { record, offset });
         }
         let written = match is_direct {
-            true => segment.file.write_direct_at(&buffer, slot.offset),
+            true => core.timed(|| segment.file.write_direct_at(&buffer, slot.offset)),
             false => segment.file.write_at(&buffer, slot.offset),
         };
         match written {
             Ok(()) => segment.add_entries(&entries),
             // The device's failure shows here, and no sync will report it.
-            Err(error) if is_direct && !error.is_full() => return Err(core.retire(&error.to_string())),
+            Err(error) if is_direct && !error.is_full() && error.kind() != ErrorKind::OutOfMemory => {
+                return Err(core.retire(&error.to_string()));
+            }
             Err(error) => return Err(storage_error(&error)),
         }
     }

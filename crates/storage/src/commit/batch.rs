@@ -1,10 +1,10 @@
 //! A group commit: records written, one fdatasync for each segment touched, one commit of the index, answers.
 
-use super::append::append;
+use super::append::{RUN_BYTES_MAX, append};
 use super::request::{Abandoned, Reply};
 use super::{Move, Phase, PutOutcome, Retraction, SmallBlob, Write};
 use crate::core::Core;
-use crate::format::record::HEADER_BYTES;
+use crate::format::record::{HEADER_BYTES, fragment_bytes};
 use crate::format::{FragmentKind, Record, Tombstone};
 use crate::index::{BlobRow, Changes, Location};
 use crate::log::{OpenSegment, Pin, Purpose, storage_error};
@@ -30,6 +30,7 @@ pub(super) struct CommitBatch<'a> {
     /// Consecutive small puts of one purpose, which will share a write, and their data.
     small_puts: Vec<(Box<Write>, Reply<PutOutcome>)>,
     small_blobs: Vec<SmallBlob>,
+    small_bytes: u64,
     /// Segments to sync.
     touched: BTreeMap<u64, Arc<OpenSegment>>,
     /// Held until the index is committed.
@@ -53,7 +54,7 @@ impl<'a> CommitBatch<'a> {
     pub(super) fn new(core: &'a Core) -> CommitBatch<'a> {
         let (small_puts, small_blobs, touched, pins, answers, dead) = Default::default();
         let changes = Changes::new(&core.index);
-        CommitBatch { core, changes, small_puts, small_blobs, touched, pins, answers, dead }
+        CommitBatch { core, changes, small_puts, small_blobs, small_bytes: 0, touched, pins, answers, dead }
     }
 
     pub(super) fn changes(&self) -> &Changes<'a> {
@@ -87,16 +88,21 @@ impl<'a> CommitBatch<'a> {
     }
 
     pub(super) fn put_small(&mut self, write: Box<Write>, data: SmallBlob, reply: Reply<PutOutcome>) {
-        if self.small_puts.last().is_some_and(|(last, _)| last.purpose() != write.purpose()) {
+        let bytes: u64 = data.fragments.iter().map(|data| fragment_bytes(data.len() as u64)).sum();
+        if self.small_bytes + bytes > RUN_BYTES_MAX
+            || self.small_puts.last().is_some_and(|(last, _)| last.purpose() != write.purpose())
+        {
             self.write_small();
         }
         self.small_puts.push((write, reply));
         self.small_blobs.push(data);
+        self.small_bytes += bytes;
     }
 
     /// Writes the small puts that have gathered. This must precede any other request, to keep their order.
     pub(super) fn write_small(&mut self) {
         let (mut puts, blobs) = (std::mem::take(&mut self.small_puts), std::mem::take(&mut self.small_blobs));
+        self.small_bytes = 0;
         let Some(purpose) = puts.first().map(|(write, _)| write.purpose()) else { return };
         let mut fragments = Vec::new();
         for ((write, _), blob) in puts.iter().zip(&blobs) {
@@ -107,10 +113,16 @@ impl<'a> CommitBatch<'a> {
             puts[current].0.place(fragment, slot);
             current += usize::from(fragment.kind == FragmentKind::Last);
         });
-        for (write, reply) in puts {
-            match &written {
+        for (at, ((mut write, reply), blob)) in puts.into_iter().zip(blobs).enumerate() {
+            let mut written = written.clone();
+            // One error must fail only one put, since a few failed puts in a row retire the disk.
+            if written.is_err() && at > 0 {
+                write.restart(self.core);
+                written = write.append_run(self.core, &blob.fragments, FragmentKind::Last);
+            }
+            match written {
                 Ok(()) => self.put(write, None, reply),
-                Err(error) => refuse(reply, error.clone()),
+                Err(error) => refuse(reply, error),
             }
         }
     }

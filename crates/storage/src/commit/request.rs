@@ -80,7 +80,7 @@ pub(crate) enum Request {
     Close { reply: Reply<()> },
 }
 
-/// The fragments of a blob that are not written yet, up to its last.
+/// All bytes of a blob that is not written yet.
 #[derive(Debug)]
 pub(crate) struct SmallBlob {
     pub(crate) fragments: Vec<Pieces>,

@@ -105,6 +105,13 @@ impl Write {
         })
     }
 
+    /// Starts over under a new id, if anything was placed. That is given up like any failed put.
+    pub(super) fn restart(&mut self, core: &Core) {
+        if !self.places.is_empty() {
+            *self = Write::new(self.blob, self.kind, core.random.u64(), self.requests.clone(), &core.writes);
+        }
+    }
+
     pub(super) fn purpose(&self) -> Purpose {
         match self.kind {
             PutKind::Shard(Headroom::Background) => Purpose::Coding,

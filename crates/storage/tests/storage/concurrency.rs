@@ -114,6 +114,7 @@ fn a_disk_that_hangs_leaves_threads_to_others() {
     let crasher = Crasher::new(1);
     let mut world = World { engine: crasher.engine(), ..World::new(crasher.disk()) };
     world.options.writes_max = 4;
+    world.options.buffer_bytes = 64 << 20;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().max_blocking_threads(8).enable_time().build().unwrap();
     runtime.block_on(async {
@@ -121,7 +122,7 @@ fn a_disk_that_hangs_leaves_threads_to_others() {
         crasher.hang(true);
         for number in 0..20 {
             // Given up as soon as it writes. Its write goes on, and is too large to be left to the committer.
-            assert_eq!(put(&store, number, 200_000).now_or_never(), None);
+            assert_eq!(put(&store, number, 600_000).now_or_never(), None);
         }
         let other = tokio::task::spawn_blocking(|| ());
         let done = tokio::time::timeout(Duration::from_secs(30), other).await;

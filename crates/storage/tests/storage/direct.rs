@@ -121,3 +121,20 @@ async fn a_failed_direct_write_fails_its_put_and_retires_the_disk_unless_that_is
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn one_error_fails_only_one_of_the_puts_that_share_a_write() {
+    for operation in [DiskOperation::Allocate, DiskOperation::Write] {
+        let (_one_thread, world, disk, store) = open();
+        fail_once(&disk, operation, ErrorKind::Other);
+        let results = join_all((0..5).map(|number| put(&store, number, 9000))).await;
+        assert_eq!(results.iter().filter(|result| result.is_err()).count(), 1);
+        store.delete(&[blob(1)]).await.unwrap();
+        let (rebuilt, _) = World { disk: std::sync::Arc::new(disk.copy()), ..world.without_index() }.open();
+        for number in 0..5 {
+            let read = read_all(&rebuilt, blob(number), 9000).await;
+            let expected = if number < 2 { Err(StorageError::NotFound) } else { Ok(true) };
+            assert_eq!(read.map(|bytes| bytes == content(number, 9000)), expected);
+        }
+    }
+}

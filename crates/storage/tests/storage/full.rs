@@ -228,8 +228,9 @@ fn no_put_of_a_name_is_acknowledged_for_another_one_whose_sync_fails() {
 fn failures_at_every_disk_operation_lose_nothing_acknowledged() {
     use DiskOperation::{Allocate, Open, PunchHole, Remove, Space, Sync, SyncDir, Truncate, Write};
     for operation in [Allocate, Open, PunchHole, Remove, Space, Sync, SyncDir, Truncate, Write] {
-        // The committer writes the smaller blobs itself.
-        for (after, length) in (0..12).flat_map(|after| [(after, 120_000), (after, 150_000)]) {
+        // The committer writes the two smaller blobs itself, and only the smallest is buffered.
+        for (after, length) in (0..12).flat_map(|after| [(after, 40_000), (after, 120_000), (after, 600_000)])
+        {
             let (world, disk) = World::simulated();
             runtime().block_on(async {
                 let (store, _) = world.open();

@@ -70,6 +70,10 @@ async fn scrubbing_rests_while_clients_use_the_disk() {
 
 /// The milliseconds of a read and of a put, after `others` have kept a disk with this latency busy.
 async fn times(latency_millis: u64, others: Priority, own: Priority) -> [u128; 2] {
+    times_with_put_of(100, latency_millis, others, own).await
+}
+
+async fn times_with_put_of(length: u64, latency_millis: u64, others: Priority, own: Priority) -> [u128; 2] {
     let _one_thread = OneThread::begin(move || Duration::from_millis(latency_millis));
     let (store, _) = World::simulated().0.open();
     put(&store, 0, 100).await;
@@ -79,7 +83,7 @@ async fn times(latency_millis: u64, others: Priority, own: Priority) -> [u128; 2
     let began = Instant::now();
     own.scope(read_all(&store, blob(0), 100)).await.unwrap();
     let read = began.elapsed();
-    own.scope(put(&store, 1, 100)).await;
+    own.scope(put(&store, 1, length)).await;
     [read, began.elapsed() - read].map(|time| time.as_millis())
 }
 
@@ -94,6 +98,15 @@ async fn background_work_yields_only_to_the_clients_of_a_slow_disk_and_keeps_a_s
     for (yielding, alone) in times(50, Client, Background).await.into_iter().zip(unhindered) {
         assert!((2 * alone..6 * alone).contains(&yielding), "{yielding} ms instead of {alone}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_background_put_yields_for_its_write_as_well_as_its_sync() {
+    let rest = async |length| {
+        times_with_put_of(length, 50, Client, Background).await[1]
+            - times_with_put_of(length, 50, Client, Client).await[1]
+    };
+    assert!(rest(2 << 20).await > 2 * rest(100).await);
 }
 
 #[test]
