@@ -28,6 +28,7 @@ mod segments;
 mod shared;
 mod stream;
 mod synced;
+mod tail;
 mod telemetry;
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,7 @@ use crate::segment::{
 use crate::segments::{Active, Pool};
 use crate::stream::Stream;
 use crate::synced::{SyncedEnd, recorded_end};
+use crate::tail::Tail;
 use crate::zero_fill::ZeroFill;
 use esker_env::{Allocation, Disk, DiskFile, OpenMode, Random};
 use std::collections::BTreeMap;
@@ -243,6 +244,7 @@ fn resume(
         file_bytes,
         end: end.offset,
         has_frames: end.offset > SEGMENT_HEADER_BYTES,
+        tail: Tail::read(&*last.file, end.offset)?,
         zero_fill: ZeroFill::default(),
     };
     Ok(Recovered { index, stream, pool, active, synced, files, next_frame: end.next_frame, cut })

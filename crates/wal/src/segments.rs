@@ -3,10 +3,20 @@
 
 use crate::error::WalError;
 use crate::segment::{SEGMENT_HEADER_BYTES, SegmentHeader, segment_name, spare_name};
+use crate::tail::Tail;
 use crate::zero_fill::ZeroFill;
-use esker_env::{Allocation, Disk, DiskFile, OpenMode, Permissions, Random};
+use esker_env::{Allocation, Disk, DiskFile, OpenMode, PAGE_BYTES, Permissions, Random};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Free space that nothing on the disk uses up within moments.
+pub(crate) const AMPLE_BYTES: u64 = 1 << 30;
+/// About what one purge of a busy log frees.
+const RECYCLED_MAX: usize = 4;
+/// A log that takes longer to fill a segment keeps no recycled ones.
+const BUSY_SEGMENT_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// The segment that is being written.
 #[derive(Debug)]
@@ -19,12 +29,25 @@ pub(crate) struct Active {
     pub(crate) end: u64,
     /// Whether the head is written.
     pub(crate) has_frames: bool,
+    pub(crate) tail: Tail,
     pub(crate) zero_fill: ZeroFill,
 }
 
 impl Active {
     pub(crate) fn free_bytes(&self) -> u64 {
         self.file_bytes.saturating_sub(self.end)
+    }
+
+    /// Appends the frame in `buffer`, which it overwrites, and syncs it. Returns how many bytes that wrote.
+    pub(crate) fn append(&mut self, buffer: &mut Vec<u8>) -> Result<u64, WalError> {
+        let frame_bytes = buffer.len() as u64;
+        let zeros = self.zero_fill.bytes_to_write(self.end, frame_bytes, self.file_bytes) - frame_bytes;
+        let pages = self.tail.append(buffer, usize::try_from(zeros).unwrap_or_default());
+        self.file.write_direct_at(pages, self.end - self.end % PAGE_BYTES as u64)?;
+        self.file.sync_data()?;
+        self.end += frame_bytes;
+        self.has_frames = true;
+        Ok(pages.len() as u64)
     }
 }
 
@@ -39,6 +62,11 @@ pub(crate) struct Pool {
     disk_reserve_bytes: u64,
     spares_wanted: usize,
     spares: Vec<PathBuf>,
+    /// Purged segments that a busy log keeps besides its spares. Writing over their blocks changes no extent tree, so a sync takes a
+    /// third less time.
+    recycled: Vec<PathBuf>,
+    /// When the active segment was started or opened.
+    started_at: Instant,
     next_spare: u64,
 }
 
@@ -58,6 +86,8 @@ impl Pool {
             disk_reserve_bytes: options.disk_reserve_bytes,
             spares_wanted: options.spare_segments,
             spares: Vec::new(),
+            recycled: Vec::new(),
+            started_at: Instant::now(),
             next_spare: 0,
         }
     }
@@ -118,7 +148,8 @@ impl Pool {
         first_frame: u64,
         previous_end: u64,
     ) -> Result<Active, WalError> {
-        let spare = match self.spares.pop() {
+        let zero_fill = if self.recycled.is_empty() { ZeroFill::default() } else { ZeroFill::NOT_NEEDED };
+        let spare = match self.recycled.pop().or_else(|| self.spares.pop()) {
             Some(path) => path,
             None => self.make()?.ok_or(WalError::Full)?,
         };
@@ -133,20 +164,35 @@ impl Pool {
         // The handle names the path that it was opened by, and errors should name the segment's.
         let file = self.disk.open(&path, OpenMode::ReadWrite)?;
         let file_bytes = file.len()?;
-        let zero_fill = ZeroFill::default();
-        Ok(Active { number, salt, file, file_bytes, end: SEGMENT_HEADER_BYTES, has_frames: false, zero_fill })
+        self.started_at = Instant::now();
+        let (end, tail) = (SEGMENT_HEADER_BYTES, Tail::default());
+        Ok(Active { number, salt, file, file_bytes, end, has_frames: false, tail, zero_fill })
     }
 
-    /// Takes back a segment that nothing needs: as a spare if one is missing, else its space is freed. The
+    /// Whether recycled segments are worth their space on a disk that has so much left.
+    pub(crate) fn may_recycle(&self, disk_free_bytes: u64) -> bool {
+        disk_free_bytes.saturating_sub(AMPLE_BYTES) / 2 > self.disk_reserve_bytes
+            && self.started_at.elapsed() < BUSY_SEGMENT_AGE_MAX
+    }
+
+    /// Frees the space of recycled segments. One that a crash brings back counts as a spare.
+    pub(crate) fn remove_recycled(&mut self) -> Result<(), WalError> {
+        Ok(self.recycled.drain(..).try_for_each(|path| self.disk.remove_file(&path))?)
+    }
+
+    /// Takes back a segment that nothing needs: as a missing spare or a recycled one, else its space is freed. The
     /// change is durable before the next segment's turn, so that no crash leaves a gap between segments.
     pub(crate) fn retire(&mut self, number: u64, file: &Arc<dyn DiskFile>) -> Result<(), WalError> {
         let path = self.dir.join(segment_name(number));
         let unread = Arc::strong_count(file) == 1;
-        if unread && self.missing() > 0 && file.len()? == self.segment_bytes {
+        let is_wanted = self.missing() > 0
+            || (self.recycled.len() < RECYCLED_MAX && self.may_recycle(self.disk_free_bytes()));
+        if unread && is_wanted && file.len()? == self.segment_bytes {
             let spare = self.next_spare_path();
             self.disk.rename(&path, &spare)?;
             self.disk.sync_dir(&self.dir)?;
-            self.spares.push(spare);
+            let kept = if self.missing() > 0 { &mut self.spares } else { &mut self.recycled };
+            kept.push(spare);
         } else {
             self.disk.remove_file(&path)?;
             self.disk.sync_dir(&self.dir)?;

@@ -8,7 +8,7 @@ use crate::frame::{FRAME_HEADER_BYTES, FrameHeader, LogPosition, frame_bytes};
 use crate::gate::Permit;
 use crate::index::Place;
 use crate::record::{Record, encode_record};
-use crate::segments::{Active, Pool};
+use crate::segments::{AMPLE_BYTES, Active, Pool};
 use crate::shared::{Completion, Inner, Shared, Status, Submission};
 use crate::stream::Stream;
 use crate::synced::SyncedEnd;
@@ -27,7 +27,6 @@ const REFILL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often a busy writer asks for the disk's space, which takes two system calls. Below [`AMPLE_BYTES`] it asks after every batch.
 const SPACE_INTERVAL: Duration = Duration::from_millis(10);
-const AMPLE_BYTES: u64 = 1 << 30;
 
 /// A buffer that grew beyond this for a large batch is given back after it.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
@@ -42,6 +41,7 @@ pub(crate) struct Writer {
     frame: Batch,
     /// Until when a batch need not ask for the disk's space.
     space_known_until: Instant,
+    published_segments: u32,
 }
 
 /// The frame that is being gathered.
@@ -52,19 +52,11 @@ struct Batch {
     records: u32,
     /// Whether it holds more than a segment's head.
     has_records: bool,
-    /// Where in `bytes` the entries are.
-    entries: Vec<Entry>,
+    /// The group, index, stamp and place of each entry.
+    entries: Vec<(u16, u64, Stamp, Place)>,
     /// Whom to tell, in order.
     done: Vec<Completion>,
     permits: Vec<Permit>,
-}
-
-struct Entry {
-    group: u16,
-    index: u64,
-    stamp: Stamp,
-    at: usize,
-    payload_bytes: u32,
 }
 
 enum Work {
@@ -83,8 +75,17 @@ impl Writer {
         next_frame: u64,
     ) -> Writer {
         let (frame, space_known_until) = (Batch::default(), Instant::now());
-        let mut writer =
-            Writer { shared, stream, pool, active, synced, next_frame, frame, space_known_until };
+        let mut writer = Writer {
+            shared,
+            stream,
+            pool,
+            active,
+            synced,
+            next_frame,
+            frame,
+            space_known_until,
+            published_segments: 0,
+        };
         writer.publish_space();
         writer.publish_missing_spares();
         writer
@@ -129,8 +130,8 @@ impl Writer {
                 submissions = taken;
                 self.write(&mut submissions)
             }
-            Work::Refill => self.maintain(),
-            Work::Stop => match self.seal() {
+            Work::Refill => self.pool.remove_recycled().and_then(|()| self.maintain()),
+            Work::Stop => match self.seal().and_then(|()| self.pool.remove_recycled()) {
                 Ok(()) => return ControlFlow::Break(()),
                 Err(error) => Err(error),
             },
@@ -225,13 +226,14 @@ impl Writer {
     }
 
     fn add(&mut self, record: &Record, stamp: Stamp) {
-        let at = self.frame.bytes.len();
+        let offset = u32::try_from(self.active.end + self.frame.bytes.len() as u64).unwrap_or(u32::MAX);
         encode_record(record, &mut self.frame.bytes);
         self.frame.records += 1;
         self.frame.has_records = true;
         if let Record::Entry { group, index, payload } = record {
             let payload_bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
-            self.frame.entries.push(Entry { group: *group, index: *index, stamp, at, payload_bytes });
+            let place = Place { segment: self.active.number, offset, payload_bytes };
+            self.frame.entries.push((*group, *index, stamp, place));
         }
         self.stream.apply_record(record, self.active.number);
     }
@@ -257,20 +259,8 @@ impl Writer {
             self.synced.record(&self.active);
         }
         let batch = &mut self.frame;
-        let stored: Vec<_> = batch
-            .entries
-            .drain(..)
-            .map(|entry| {
-                let offset = self.active.end - frame_bytes((batch.bytes.len() - FRAME_HEADER_BYTES) as u64);
-                let place = Place {
-                    segment: self.active.number,
-                    offset: u32::try_from(offset + entry.at as u64).unwrap_or(u32::MAX),
-                    payload_bytes: entry.payload_bytes,
-                };
-                (entry.group, entry.index, entry.stamp, place)
-            })
-            .collect();
-        self.shared.lock().index.stored(&stored);
+        self.shared.lock().index.stored(&batch.entries);
+        batch.entries.clear();
         batch.bytes.clear();
         if batch.bytes.capacity() > BUFFER_BYTES_KEPT {
             batch.bytes = Vec::new();
@@ -296,19 +286,13 @@ impl Writer {
             payload_crc: crc32c(payload),
         };
         self.frame.bytes[..FRAME_HEADER_BYTES].copy_from_slice(&header.encode());
-        let unpadded = self.frame.bytes.len();
-        let Active { zero_fill, end, file_bytes, .. } = &mut self.active;
-        let padded = zero_fill.bytes_to_write(*end, header.frame_bytes(), *file_bytes);
-        self.frame.bytes.resize(usize::try_from(padded).unwrap_or(unpadded), 0);
-        self.active.file.write_at(&self.frame.bytes, self.active.end)?;
+        self.frame.bytes.resize(usize::try_from(header.frame_bytes()).unwrap_or(usize::MAX), 0);
+        // A direct write waits for the device, as the sync of a cached one would.
         let begun = Instant::now();
-        self.active.file.sync_data()?;
+        let written_bytes = self.active.append(&mut self.frame.bytes)?;
         metrics::histogram!(telemetry::FSYNC_DURATION).record(begun.elapsed().as_secs_f64());
         metrics::histogram!(telemetry::BATCH_RECORDS).record(f64::from(header.records));
-        metrics::counter!(telemetry::WRITTEN_BYTES).increment(padded);
-        self.frame.bytes.truncate(unpadded);
-        self.active.end += header.frame_bytes();
-        self.active.has_frames = true;
+        metrics::counter!(telemetry::WRITTEN_BYTES).increment(written_bytes);
         self.next_frame = self.next_frame.wrapping_add(1);
         self.shared.count_batch(header.records, header.frame_bytes());
         Ok(())
@@ -333,6 +317,9 @@ impl Writer {
                 }
             }
         }
+        if !self.pool.may_recycle(self.shared.disk_free_bytes.load(Ordering::Relaxed)) {
+            self.pool.remove_recycled()?;
+        }
         let segments = self.shared.lock().files.len();
         self.pool.refill(segments)?;
         self.publish_space();
@@ -350,8 +337,12 @@ impl Writer {
         let free = self.active.free_bytes() + self.pool.free_bytes();
         self.shared.free_bytes.store(free, Ordering::Relaxed);
         let segments = u32::try_from(self.shared.lock().files.len()).unwrap_or(u32::MAX);
-        esker_metric::node_gauge(telemetry::SEGMENTS, &self.shared.dir, []).set(f64::from(segments));
         let now = Instant::now();
+        if std::mem::replace(&mut self.published_segments, segments) != segments
+            || now >= self.space_known_until
+        {
+            esker_metric::node_gauge(telemetry::SEGMENTS, &self.shared.dir, []).set(f64::from(segments));
+        }
         if now >= self.space_known_until {
             let left = self.pool.disk_free_bytes();
             self.shared.disk_free_bytes.store(left, Ordering::Relaxed);

@@ -1,8 +1,8 @@
 //! Writes zeros ahead of small frames.
 //!
 //! The first write to a reserved block also changes the file's extent tree, which doubles the time of a small sync. So while
-//! frames are small, one of them now and then initialises the blocks of many that follow. That gains nothing in a recycled
-//! segment, which is rare, or on a copy-on-write file system.
+//! frames are small, one of them now and then initialises the blocks of many that follow. A recycled segment needs none of
+//! that, and a copy-on-write file system gains nothing.
 
 /// For larger frames, writing their blocks twice costs more than it saves.
 const SMALL_FRAME_BYTES_MAX: u64 = 16 << 10;
@@ -21,6 +21,9 @@ pub(crate) struct ZeroFill {
 }
 
 impl ZeroFill {
+    /// For a recycled segment, whose blocks were written in its earlier life.
+    pub(crate) const NOT_NEEDED: ZeroFill = ZeroFill { filled: u64::MAX, streak: 0 };
+
     /// How many bytes to write for a frame at `offset` of a file of `file_bytes`: its own, and at times zeros behind them.
     pub(crate) fn bytes_to_write(&mut self, offset: u64, frame_bytes: u64, file_bytes: u64) -> u64 {
         self.streak = if frame_bytes <= SMALL_FRAME_BYTES_MAX { self.streak.saturating_add(1) } else { 0 };

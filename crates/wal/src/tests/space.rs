@@ -54,6 +54,63 @@ fn frames_of_a_recycled_file_are_never_taken_for_new_ones() {
 }
 
 #[test]
+fn a_recycled_segment_is_written_without_zeros_and_survives_power_cuts() {
+    let disk = SimDisk::new();
+    let (on_disk, random) = (Arc::new(disk.clone()), Arc::new(SeededRandom::new(1)));
+    on_disk.create_dir_all(Path::new(DIR)).unwrap();
+    let mut pool = crate::segments::Pool::new(on_disk, random.clone(), DIR.into(), &options());
+    let mut old: Vec<_> = (1..=6).map(|number| pool.start(number, 1, 0).unwrap()).collect();
+    pool.refill(6).unwrap();
+    for segment in &mut old {
+        segment.append(&mut vec![7; 12 << 10]).unwrap();
+        pool.retire(segment.number, &segment.file).unwrap();
+    }
+    assert_eq!(spares(&disk).len(), 5, "one spare, and four recycled segments");
+    assert!(!pool.may_recycle(1 << 30));
+    let mut active = pool.start(7, 1, 0).unwrap();
+    for _ in 0..20 {
+        assert_eq!(active.append(&mut vec![1; 64]).unwrap(), 4096);
+    }
+    let left = disk.power_cut(&*random);
+    let expected = [vec![1; 1280], vec![0; 4096 - 1280], vec![7; 8192]].concat();
+    assert!(read_all(&left, active.file.path())[4096..] == expected);
+    drop(open(&left).unwrap());
+    pool.remove_recycled().unwrap();
+    assert_eq!([&left, &disk].map(|disk| spares(disk).len()), [1, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn recycled_segments_are_freed_when_the_log_is_idle_slow_closed_or_short_of_space() {
+    let _one_thread = esker_env::OneThread::begin(|| std::time::Duration::ZERO);
+    let pass = |millis| tokio::time::sleep(std::time::Duration::from_millis(millis));
+    for cause in ["idle", "slow", "closed", "short of space"] {
+        let disk = SimDisk::new();
+        let (wal, _) = open(&disk).unwrap();
+        wal.append_synced((1..=3).map(|index| entry(0, index, 9000)).collect()).await.unwrap();
+        wal.append_synced(vec![purge(0, 3)]).await.unwrap();
+        let trickle = async |appends| {
+            for _ in 0..appends {
+                pass(500).await;
+                wal.append_synced(Vec::new()).await.unwrap();
+            }
+        };
+        trickle(4).await;
+        assert_eq!(spares(&disk).len(), 3);
+        match cause {
+            "idle" => pass(2000).await,
+            "slow" => trickle(60).await,
+            "closed" => drop(wal),
+            _ => {
+                disk.limit_free_space(1 << 20);
+                trickle(2).await;
+            }
+        }
+        pass(100).await;
+        assert_eq!(spares(&disk).len(), 1, "{cause}");
+    }
+}
+
+#[test]
 fn old_segments_stay_until_the_head_that_repeats_their_votes_is_on_disk() {
     let disk = SimDisk::new();
     let (wal, _) = open(&disk).unwrap();
