@@ -77,6 +77,16 @@ async fn a_new_certificate_comes_into_force_with_its_key_and_a_broken_one_does_n
     assert_eq!(server.renew().unwrap(), Renewal::Unchanged);
 }
 
+#[tokio::test]
+async fn our_client_gets_aes_128() {
+    let server = serving(data("server.pem"), data("server.key"));
+    let client = ClientTls::trusting(Some(&data("authority.pem")), &OsDisk).unwrap();
+    let (near, far) = tokio::io::duplex(1 << 14);
+    let (served, _calling) = tokio::try_join!(server.accept(near), client.connect("localhost", far)).unwrap();
+    let suite = served.get_ref().1.negotiated_cipher_suite().unwrap().suite();
+    assert_eq!(suite, rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);
+}
+
 #[test]
 fn dates_are_told_whoever_signed() {
     use crate::certificate::certificates;
