@@ -46,6 +46,8 @@ pub use credential::{OTHER_CLUSTER, WRONG_DATE};
 pub use guard::{CallerInfo, Guard};
 pub use identity::{ClusterCell, Identity};
 pub use listen::{Accepted, Incoming, IncomingSender, Listener};
+#[cfg(test)]
+pub(crate) use network::GET_WINDOW_BYTES;
 pub use network::{AddressError, Network, Purpose};
 pub use plane::{Plane, PrefaceError, read_preface, write_preface};
 pub use priority::Priority;

@@ -24,6 +24,12 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) const RESET_STREAMS_MAX: usize = 4096;
 /// The largest HTTP/2 frame: a whole piece of a blob. Each frame is written with a system call of its own.
 pub(super) const FRAME_BYTES_MAX: u32 = 260 << 10;
+/// A whole piece of a blob with its framing. Windows are multiples of it: a piece that a window cuts in two has to be copied.
+const FRAMED_PIECE_BYTES: u32 = (256 << 10) + 18;
+/// The data plane's window for replies.
+pub(crate) const GET_WINDOW_BYTES: u32 = 2 * FRAMED_PIECE_BYTES;
+/// Its window for requests. A put's header takes some of it, and two pieces should still need no update.
+pub(super) const PUT_WINDOW_BYTES: u32 = 3 * FRAMED_PIECE_BYTES;
 /// More connections than this are kept only while somebody uses them.
 const POOL_MAX: usize = 512;
 
@@ -40,11 +46,11 @@ pub(super) struct Windows {
 impl Windows {
     /// A connection's window is the sum of its streams', so that streams nobody reads never stop another one. What
     /// bounds memory is the window of a stream.
-    pub(super) fn of(plane: Plane) -> Windows {
+    pub(super) fn of(plane: Plane, data_window: u32) -> Windows {
         let (stream, streams) = match plane {
             Plane::Raft => (2 << 20, 64),
             // Each client that downloads slowly keeps two, at times three of coded blobs, and k for each that is decoded.
-            Plane::Data => (512 << 10, 2048),
+            Plane::Data => (data_window, 2048),
         };
         Windows { stream, connection: stream * streams, streams }
     }
@@ -129,7 +135,7 @@ impl Network {
     fn open(&self, address: &str, plane: Plane) -> Result<Channel, AddressError> {
         let unusable = || AddressError(address.to_owned());
         let uri = Uri::builder().scheme("http").authority(authority(address)?).path_and_query("/").build();
-        let windows = Windows::of(plane);
+        let windows = Windows::of(plane, GET_WINDOW_BYTES);
         let endpoint = Endpoint::new(uri.map_err(|_| unusable())?)
             .map_err(|_| unusable())?
             .executor(OnRuntime(self.inner.runtime.clone()))

@@ -1,9 +1,11 @@
 //! Which service a call is for. tonic's own router does the same with a web framework, which takes a minute to compile.
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{Request, Response};
 use std::convert::Infallible;
 use std::fmt;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use tonic::Status;
 use tonic::body::Body;
@@ -16,7 +18,8 @@ type Handler = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 /// The services of a plane. A call's path is `/SERVICE/METHOD`.
 #[derive(Clone, Default)]
 pub struct Routes {
-    services: Vec<(&'static str, Handler)>,
+    /// By a service's name or a method's path. Shared, since each call clones the routes.
+    services: Arc<Vec<(&'static str, Handler)>>,
 }
 
 impl fmt::Debug for Routes {
@@ -44,13 +47,30 @@ impl Routes {
         S: NamedService + Clone + Send + Sync + 'static,
         S::Future: Send + 'static,
     {
-        self.services.push((S::NAME, BoxCloneSyncService::new(service)));
+        Arc::make_mut(&mut self.services).push((S::NAME, BoxCloneSyncService::new(service)));
+        self
+    }
+
+    /// Takes one method away from its service. `answer` deals in bodies instead of messages.
+    pub(crate) fn add_method<A, F>(mut self, path: &'static str, answer: A) -> Routes
+    where
+        A: Fn(tonic::Request<Body>) -> F + Clone + Send + Sync + 'static,
+        F: Future<Output = Result<Response<Body>, Status>> + Send + 'static,
+    {
+        let service = tower::service_fn(move |request| {
+            answer(tonic::Request::from_http(request))
+                .map(|reply| Ok(reply.unwrap_or_else(Status::into_http)))
+        });
+        Arc::make_mut(&mut self.services).insert(0, (path, BoxCloneSyncService::new(service)));
         self
     }
 
     fn find(&self, path: &str) -> Option<&Handler> {
         let name = path.strip_prefix('/')?.split('/').next()?;
-        self.services.iter().find(|(service, _)| *service == name).map(|(_, handler)| handler)
+        self.services
+            .iter()
+            .find(|(service, _)| *service == name || *service == path)
+            .map(|(_, handler)| handler)
     }
 }
 
@@ -75,7 +95,6 @@ impl Service<Request<Body>> for Routes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures::FutureExt as _;
 
     #[derive(Clone)]
     struct Teapot;

@@ -1,7 +1,7 @@
 //! Serves the calls of one plane.
 
 use crate::transport::listen::Served;
-use crate::transport::network::{FRAME_BYTES_MAX, RESET_STREAMS_MAX, Windows};
+use crate::transport::network::{FRAME_BYTES_MAX, PUT_WINDOW_BYTES, RESET_STREAMS_MAX, Windows};
 use crate::transport::traced::Traces;
 use crate::transport::{Guard, Incoming, Plane, Routes};
 use futures::TryStreamExt as _;
@@ -53,7 +53,7 @@ async fn run(
     guard: Guard,
     stop: CancellationToken,
 ) -> Result<(), ServeError> {
-    let windows = Windows::of(plane);
+    let windows = Windows::of(plane, PUT_WINDOW_BYTES);
     // tonic spawns a task for each connection, which dropping the server does not end.
     let ended = CancellationToken::new();
     let _close_connections = ended.clone().drop_guard();

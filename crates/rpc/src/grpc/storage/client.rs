@@ -24,14 +24,12 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 /// For what goes through many rows or waits for the disk.
 const WORK_LIMIT: Duration = Duration::from_secs(30);
 
-pub(super) type StreamClient = StorageClient<AuthChannel>;
-
 /// A storage node that is reached over the network. Trouble on the way, and silence, is
 /// [`StorageError::Unavailable`].
 #[derive(Clone, Debug)]
 pub struct RemoteStorage {
-    reads: StorageClient<AuthChannel>,
-    writes: StorageClient<AuthChannel>,
+    reads: AuthChannel,
+    writes: AuthChannel,
     calls: StorageClient<AuthChannel>,
 }
 
@@ -41,13 +39,12 @@ impl RemoteStorage {
     /// # Errors
     /// The address is of no use.
     pub fn new(network: &Network, to: NodeId, address: &str) -> Result<RemoteStorage, AddressError> {
-        let client = |purpose| {
-            let channel = network.channel(to, address, Plane::Data, purpose)?;
-            Ok(StorageClient::new(channel)
-                .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                .max_encoding_message_size(MESSAGE_BYTES_MAX))
-        };
-        Ok(RemoteStorage { reads: client(READS)?, writes: client(WRITES)?, calls: client(CALLS)? })
+        let channel = |purpose| network.channel(to, address, Plane::Data, purpose);
+        let (reads, writes) = (channel(READS)?, channel(WRITES)?);
+        let calls = StorageClient::new(channel(CALLS)?)
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX);
+        Ok(RemoteStorage { reads, writes, calls })
     }
 }
 

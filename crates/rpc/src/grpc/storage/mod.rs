@@ -2,6 +2,9 @@
 
 mod client;
 mod convert;
+mod framing;
+#[cfg(test)]
+mod framing_tests;
 mod get;
 mod piece;
 mod put;

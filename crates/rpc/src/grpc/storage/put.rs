@@ -3,23 +3,27 @@
 
 use crate::grpc::call::Lost;
 use crate::grpc::proto::storage::{self as proto, put_header, put_message::Part, put_reply};
-use crate::grpc::storage::client::StreamClient;
+use crate::grpc::storage::framing::{self, Encoded, Inbound};
 use crate::grpc::storage::{ABANDONED_LIMIT, IDLE_LIMIT, convert, piece};
 use crate::shards::{Headroom, PutKind};
 use crate::storage::{BlobBody, BodyAborted, StorageError};
+use crate::transport::AuthChannel;
 use bytes::Bytes;
 use esker_types::BlobId;
 use futures::{StreamExt as _, stream};
 use std::pin::pin;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tonic::Streaming;
 
-type Queue = mpsc::Sender<proto::PutMessage>;
+pub(super) const PATH: &str = "/esker.storage.v1.Storage/Put";
+/// The number of `PutMessage.piece`.
+pub(super) const PIECE_FIELD: u8 = 2;
+
+type Queue = mpsc::Sender<Encoded>;
 
 /// Sends a blob, as fast as the node takes it. Dropping this ends the call.
 pub(super) async fn send(
-    mut client: StreamClient,
+    channel: AuthChannel,
     blob: BlobId,
     kind: PutKind,
     body: BlobBody,
@@ -27,7 +31,10 @@ pub(super) async fn send(
     // Room for a piece and the end, so that a small blob leaves in one write.
     let (queue, mut queued) = mpsc::channel(2);
     let messages = stream::iter([opening(blob, kind)]).chain(stream::poll_fn(move |cx| queued.poll_recv(cx)));
-    let mut call = pin!(client.put(messages));
+    let mut call = pin!(async {
+        let mut reply = framing::call(channel, PATH, messages).await?;
+        Ok::<_, Lost>(reply.message::<proto::PutReply>().await?)
+    });
     let mut sending = pin!(feed(queue, body));
     let reply = tokio::select! {
         // Before the end it can only be a failure.
@@ -37,7 +44,7 @@ pub(super) async fn send(
             timeout(IDLE_LIMIT, call).await.map_err(|_| Lost::too_late())?
         }
     };
-    match reply.map_err(Lost::from)?.into_inner().result {
+    match reply?.and_then(|reply| reply.result) {
         Some(put_reply::Result::Length(length)) => Ok(length),
         Some(put_reply::Result::Failure(failure)) => Err(match failure.into() {
             // It was not this side that gave up.
@@ -48,7 +55,7 @@ pub(super) async fn send(
     }
 }
 
-fn opening(blob: BlobId, kind: PutKind) -> proto::PutMessage {
+fn opening(blob: BlobId, kind: PutKind) -> Encoded {
     let headroom = match kind {
         PutKind::Replica(_) => put_header::Headroom::Unspecified,
         PutKind::Shard(Headroom::Upload) => put_header::Headroom::Upload,
@@ -56,7 +63,7 @@ fn opening(blob: BlobId, kind: PutKind) -> proto::PutMessage {
     };
     let fence = kind.fence().map(convert::fence);
     let header = proto::PutHeader { blob: Some(convert::blob(blob)), fence, headroom: headroom.into() };
-    proto::PutMessage { part: Some(Part::Header(header)) }
+    Encoded::message(&proto::PutMessage { part: Some(Part::Header(header)) })
 }
 
 /// Puts the pieces of a blob into the queue, and then its end. If the call is answered before, it is dropped.
@@ -66,14 +73,15 @@ async fn feed(queue: Queue, mut body: BlobBody) -> Result<(), StorageError> {
         let bytes = bytes.map_err(|BodyAborted| StorageError::Aborted)?;
         for bytes in piece::cut(bytes) {
             length += bytes.len() as u64;
-            push(&queue, Part::Piece(piece::seal(bytes))).await?;
+            push(&queue, Encoded::piece(PIECE_FIELD, piece::seal(bytes))).await?;
         }
     }
-    push(&queue, Part::End(proto::PutEnd { length })).await
+    let end = proto::PutMessage { part: Some(Part::End(proto::PutEnd { length })) };
+    push(&queue, Encoded::message(&end)).await
 }
 
-async fn push(queue: &Queue, part: Part) -> Result<(), StorageError> {
-    match timeout(IDLE_LIMIT, queue.send(proto::PutMessage { part: Some(part) })).await {
+async fn push(queue: &Queue, message: Encoded) -> Result<(), StorageError> {
+    match timeout(IDLE_LIMIT, queue.send(message)).await {
         Ok(Ok(())) => Ok(()),
         // The call has ended; its answer says why, and this is dropped.
         Ok(Err(_)) => std::future::pending().await,
@@ -82,7 +90,7 @@ async fn push(queue: &Queue, part: Part) -> Result<(), StorageError> {
 }
 
 /// The header of a blob that arrives.
-pub(super) async fn header(messages: &mut Streaming<proto::PutMessage>) -> Option<(BlobId, PutKind)> {
+pub(super) async fn header(messages: &mut Inbound) -> Option<(BlobId, PutKind)> {
     let Some(Part::Header(header)) = next(messages).await else { return None };
     let kind = match (&header.fence, header.headroom()) {
         (Some(fence), put_header::Headroom::Unspecified) => PutKind::Replica(convert::read_fence(fence)?),
@@ -94,7 +102,7 @@ pub(super) async fn header(messages: &mut Streaming<proto::PutMessage>) -> Optio
 }
 
 /// The bytes of a blob that arrives, after its header.
-pub(super) fn body(messages: Streaming<proto::PutMessage>) -> BlobBody {
+pub(super) fn body(messages: Inbound) -> BlobBody {
     let arriving = Arriving { messages, length: 0 };
     stream::unfold(Some(arriving), |arriving| async move {
         let mut arriving = arriving?;
@@ -108,7 +116,7 @@ pub(super) fn body(messages: Streaming<proto::PutMessage>) -> BlobBody {
 }
 
 struct Arriving {
-    messages: Streaming<proto::PutMessage>,
+    messages: Inbound,
     /// Of the pieces so far.
     length: u64,
 }
@@ -127,6 +135,6 @@ impl Arriving {
     }
 }
 
-async fn next(messages: &mut Streaming<proto::PutMessage>) -> Option<Part> {
-    timeout(ABANDONED_LIMIT, messages.message()).await.ok()?.ok()??.part
+async fn next(messages: &mut Inbound) -> Option<Part> {
+    timeout(ABANDONED_LIMIT, messages.message::<proto::PutMessage>()).await.ok()?.ok()??.part
 }

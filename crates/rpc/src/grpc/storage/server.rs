@@ -5,6 +5,7 @@ use crate::grpc::proto::storage::storage_server::{Storage as StorageCalls, Stora
 use crate::grpc::proto::storage::{
     self as proto, digest_reply, list_reply, put_reply, stat_reply, usage_reply,
 };
+use crate::grpc::storage::framing::{self, Encoded, Inbound};
 use crate::grpc::storage::{BLOBS_MAX, MESSAGE_BYTES_MAX, convert, get, put, stripes};
 use crate::listing::PageDigest;
 use crate::shards::PutKind;
@@ -12,15 +13,52 @@ use crate::storage::{STAT_MAX, Storage, StorageError};
 use crate::stripe_worker::StripeTask;
 use crate::transport::{Priority, Routes};
 use esker_types::ByteRange;
+use futures::stream;
 use std::sync::Arc;
+use tonic::body::Body;
 use tonic::{Request, Response, Status, Streaming};
 
 /// Adds a node's storage to what its server offers.
 pub fn with_storage(routes: Routes, storage: Arc<dyn Storage>) -> Routes {
-    let server = StorageServer::new(Service { storage })
+    let server = StorageServer::new(Service { storage: Arc::clone(&storage) })
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
-    routes.add_service(server)
+    let for_gets = Arc::clone(&storage);
+    routes
+        .add_method(put::PATH, move |request| answer_put(Arc::clone(&storage), request))
+        .add_method(get::PATH, move |request| answer_get(Arc::clone(&for_gets), request))
+        .add_service(server)
+}
+
+async fn answer_put(
+    storage: Arc<dyn Storage>,
+    request: Request<Body>,
+) -> Result<http::Response<Body>, Status> {
+    let priority = Priority::of(&request);
+    let mut messages = Inbound::new(request.into_inner());
+    let (blob, kind) = put::header(&mut messages).await.ok_or_else(|| malformed("header"))?;
+    let body = put::body(messages);
+    let stored = match kind {
+        PutKind::Replica(fence) => priority.scope(storage.put(blob, fence, body)).await,
+        PutKind::Shard(headroom) => priority.scope(storage.put_shard(blob, headroom, body)).await,
+    };
+    let result = match stored {
+        Ok(length) => put_reply::Result::Length(length),
+        Err(error) => put_reply::Result::Failure(error.into()),
+    };
+    Ok(framing::reply(stream::iter([Encoded::message(&proto::PutReply { result: Some(result) })])))
+}
+
+async fn answer_get(
+    storage: Arc<dyn Storage>,
+    request: Request<Body>,
+) -> Result<http::Response<Body>, Status> {
+    let priority = Priority::of(&request);
+    let request = Inbound::new(request.into_inner()).message().await?;
+    let proto::GetRequest { blob, first, last } = request.ok_or_else(|| malformed("request"))?;
+    let blob = blob.as_ref().and_then(convert::read_blob).ok_or_else(|| malformed("blob"))?;
+    let range = ByteRange { first, last };
+    Ok(framing::reply(get::send(priority.scope(storage.get(blob, range)).await, range)))
 }
 
 struct Service {
@@ -36,30 +74,14 @@ fn done(result: Result<(), StorageError>) -> Reply<proto::DoneReply> {
 
 #[tonic::async_trait]
 impl StorageCalls for Service {
-    async fn put(&self, request: Request<Streaming<proto::PutMessage>>) -> Reply<proto::PutReply> {
-        let priority = Priority::of(&request);
-        let mut messages = request.into_inner();
-        let (blob, kind) = put::header(&mut messages).await.ok_or_else(|| malformed("header"))?;
-        let body = put::body(messages);
-        let stored = match kind {
-            PutKind::Replica(fence) => priority.scope(self.storage.put(blob, fence, body)).await,
-            PutKind::Shard(headroom) => priority.scope(self.storage.put_shard(blob, headroom, body)).await,
-        };
-        let result = match stored {
-            Ok(length) => put_reply::Result::Length(length),
-            Err(error) => put_reply::Result::Failure(error.into()),
-        };
-        Ok(Response::new(proto::PutReply { result: Some(result) }))
+    async fn put(&self, _: Request<Streaming<proto::PutMessage>>) -> Reply<proto::PutReply> {
+        Err(Status::internal("puts have a route of their own"))
     }
 
-    type GetStream = get::Sending;
+    type GetStream = stream::Empty<Result<proto::GetMessage, Status>>;
 
-    async fn get(&self, request: Request<proto::GetRequest>) -> Reply<get::Sending> {
-        let priority = Priority::of(&request);
-        let proto::GetRequest { blob, first, last } = request.into_inner();
-        let blob = blob.as_ref().and_then(convert::read_blob).ok_or_else(|| malformed("blob"))?;
-        let reader = priority.scope(self.storage.get(blob, ByteRange { first, last })).await;
-        Ok(Response::new(get::send(reader)))
+    async fn get(&self, _: Request<proto::GetRequest>) -> Reply<Self::GetStream> {
+        Err(Status::internal("gets have a route of their own"))
     }
 
     async fn delete(&self, request: Request<proto::DeleteRequest>) -> Reply<proto::DoneReply> {
