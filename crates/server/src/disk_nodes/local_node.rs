@@ -61,13 +61,14 @@ impl LocalNode {
         self.cut_off.run_until_cancelled(task).await?.ok()
     }
 
-    /// Reads a stream on the node's runtime, one item ahead. If the node stops before the end, `stopped` is the last item.
+    /// Reads a stream on the node's runtime, two items ahead. If the node stops before the end, `stopped` is the last item.
     pub(super) fn relay<T: Send + 'static, E: Send + 'static>(
         &self,
         mut source: BoxStream<'static, Result<T, E>>,
         stopped: E,
     ) -> BoxStream<'static, Result<T, E>> {
-        let (sender, items) = mpsc::channel(1);
+        // With room for one, each item and the end would wake a thread on both sides.
+        let (sender, items) = mpsc::channel(2);
         let pump = async move {
             while let Ok(place) = sender.reserve().await {
                 let item = source.next().await;
