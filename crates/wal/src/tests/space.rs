@@ -82,6 +82,7 @@ fn a_recycled_segment_is_written_without_zeros_and_survives_power_cuts() {
 #[tokio::test(start_paused = true)]
 async fn recycled_segments_are_freed_when_the_log_is_idle_slow_closed_or_short_of_space() {
     let _one_thread = esker_env::OneThread::begin(|| std::time::Duration::ZERO);
+    // sleep: the clock is paused, and the writer acts on the time that passes.
     let pass = |millis| tokio::time::sleep(std::time::Duration::from_millis(millis));
     for cause in ["idle", "slow", "closed", "short of space"] {
         let disk = SimDisk::new();
