@@ -45,7 +45,7 @@ impl Path {
         loop {
             let (row, raw) = fetch(rows, prefix, number)?;
             let raw = Raw::parse(&row, raw, level)?;
-            let (position, _) = raw.search(key).map_err(|flaw| RowsError::corrupt(&row, flaw))?;
+            let position = raw.search(key).map_err(|flaw| RowsError::corrupt(&row, flaw))?;
             if level == 0 {
                 return Ok(Some(Path { branches, leaf: number, raw, position }));
             }
@@ -74,7 +74,7 @@ pub(super) fn insert(
     if path.position.exact {
         return Ok(false);
     }
-    let grown = path.raw.with_key(path.position.index, key);
+    let grown = path.raw.with_key(path.position, key);
     if let Some(leaf) = grown.map_err(|flaw| RowsError::corrupt(&row_key(prefix, path.leaf), flaw))? {
         rows.put(row_key(prefix, path.leaf), leaf);
         tree.len += 1;

@@ -4,7 +4,6 @@
 //! Front coding is monotone, which keeps splits simple: a key more never costs more than its own bytes, and
 //! a key less never makes a node larger. (A prefix common to all keys has neither property.)
 
-use bytes::Bytes;
 use esker_types::limits::KEY_BYTES_MAX;
 
 /// What is wrong with a node's bytes.
@@ -34,6 +33,10 @@ pub(super) struct Position {
     pub(super) index: usize,
     /// Whether the key itself is there, at `index`.
     pub(super) exact: bool,
+    /// How many bytes the key shares with the last stored one that is not above it.
+    matched: usize,
+    /// The length of the entries above the key.
+    above_bytes: usize,
 }
 
 impl<'a> Entries<'a> {
@@ -43,6 +46,7 @@ impl<'a> Entries<'a> {
     }
 
     /// The next entry; its lengths are checked, the order is not.
+    #[inline]
     pub(super) fn next(&mut self) -> Result<Option<Entry<'a>>, Flaw> {
         if self.left == 0 {
             return if self.rest.is_empty() { Ok(None) } else { Err("bytes after the last key") };
@@ -57,18 +61,34 @@ impl<'a> Entries<'a> {
         (self.rest, self.previous_bytes) = (rest, shared + bytes);
         Ok(Some(Entry { shared, suffix }))
     }
+}
 
-    /// The stored form of the entries that were not taken.
-    pub(super) fn rest(&self) -> &'a [u8] {
-        self.rest
+impl Position {
+    /// The first entry above the key, and the bytes after it. `stored` ends with the entries that were searched.
+    pub(super) fn above<'a>(&self, stored: &'a [u8]) -> Result<Option<(Entry<'a>, &'a [u8])>, Flaw> {
+        let rest = &stored[stored.len() - self.above_bytes..];
+        let mut entries = Entries { rest, left: usize::from(!rest.is_empty()), previous_bytes: self.matched };
+        Ok(entries.next()?.map(|entry| (entry, entries.rest)))
+    }
+
+    /// Appends the entries that were searched, with the missing `key` added. Only the entry after it changes.
+    pub(super) fn splice(&self, stored: &[u8], key: &[u8], out: &mut Vec<u8>) -> Result<(), Flaw> {
+        out.extend_from_slice(&stored[..stored.len() - self.above_bytes]);
+        Entry { shared: self.matched, suffix: &key[self.matched..] }.write(out);
+        if let Some((next, rest)) = self.above(stored)? {
+            let more = common_prefix(&key[next.shared..], next.suffix);
+            Entry { shared: next.shared + more, suffix: &next.suffix[more..] }.write(out);
+            out.extend_from_slice(rest);
+        }
+        Ok(())
     }
 }
 
 impl Entry<'_> {
-    /// Makes the key before this one this one.
-    pub(super) fn unpack_onto(&self, key: &mut Vec<u8>) {
-        key.truncate(self.shared);
-        key.extend_from_slice(self.suffix);
+    fn write(&self, out: &mut Vec<u8>) {
+        write_length(out, self.shared);
+        write_length(out, self.suffix.len());
+        out.extend_from_slice(self.suffix);
     }
 }
 
@@ -98,51 +118,44 @@ impl<'a> Keys<'a> {
             return Err("keys are not in ascending order");
         }
         self.is_first = false;
-        entry.unpack_onto(&mut self.key);
+        self.key.truncate(entry.shared);
+        self.key.extend_from_slice(entry.suffix);
         Ok(Some(&self.key))
     }
 }
 
-/// Looks for `key`; also gives the first stored key above it, if there is one.
+/// Looks for `key`.
 ///
 /// `matched` is how many bytes the stored key before shares with `key`. An entry that shares more with its
 /// predecessor than that lies on the same side of `key`; one that shares less differs where the predecessor
 /// still matched, so it is greater.
-pub(super) fn search(mut entries: Entries<'_>, key: &[u8]) -> Result<(Position, Option<Bytes>), Flaw> {
-    let mut position = Position { index: 0, exact: false };
-    let mut matched = 0;
-    while let Some(entry) = entries.next()? {
-        if entry.shared > matched {
+pub(super) fn search(mut entries: Entries<'_>, key: &[u8]) -> Result<Position, Flaw> {
+    let mut position = Position { index: 0, exact: false, matched: 0, above_bytes: 0 };
+    loop {
+        position.above_bytes = entries.rest.len();
+        let Some(entry) = entries.next()? else { return Ok(position) };
+        if entry.shared > position.matched {
             position.index += 1;
             continue;
         }
         let rest = &key[entry.shared..];
-        if entry.shared < matched || entry.suffix > rest {
-            let above = [&key[..entry.shared], entry.suffix].concat();
-            if above.as_slice() <= key {
-                return Err("keys are not in ascending order");
-            }
-            return Ok((position, Some(above.into())));
+        let common = common_prefix(entry.suffix, rest);
+        let order = entry.suffix.get(common).cmp(&rest.get(common));
+        if order.is_gt() {
+            return Ok(position);
         }
-        if entry.suffix == rest {
-            if position.exact {
-                return Err("a key is there twice");
-            }
-            // One more entry is read, for the key above.
-            position.exact = true;
-            matched = key.len();
-            continue;
-        }
-        if position.exact {
+        if entry.shared < position.matched || position.exact {
             return Err("keys are not in ascending order");
         }
-        position.index += 1;
-        matched = entry.shared + common_prefix(entry.suffix, rest);
+        // After the key itself one more entry is read, for the key above.
+        position.exact = order.is_eq();
+        position.index += usize::from(order.is_lt());
+        position.matched += common;
     }
-    Ok((position, None))
 }
 
 /// How many leading bytes two keys share.
+#[inline]
 pub(super) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
     const BLOCK: usize = 32;
     let blocks = a.chunks_exact(BLOCK).zip(b.chunks_exact(BLOCK)).take_while(|(a, b)| a == b).count();
@@ -158,9 +171,7 @@ pub(super) fn length_bytes(length: usize) -> usize {
 /// Appends the entry of `key`, which comes after `previous`.
 pub(super) fn write_entry(out: &mut Vec<u8>, previous: &[u8], key: &[u8]) {
     let shared = common_prefix(previous, key);
-    write_length(out, shared);
-    write_length(out, key.len() - shared);
-    out.extend_from_slice(&key[shared..]);
+    Entry { shared, suffix: &key[shared..] }.write(out);
 }
 
 /// Appends a length below 2^14: seven bits, and a second byte if the first one's top bit is set.
@@ -172,6 +183,7 @@ fn write_length(out: &mut Vec<u8>, length: usize) {
     }
 }
 
+#[inline]
 fn read_length(bytes: &[u8]) -> Result<(usize, &[u8]), Flaw> {
     match bytes {
         [low, rest @ ..] if *low < 0x80 => Ok((usize::from(*low), rest)),

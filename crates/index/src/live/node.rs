@@ -92,9 +92,13 @@ impl Raw {
         Keys::new(self.entries())
     }
 
-    /// Looks for `key`; also gives the first stored key above it.
-    pub(super) fn search(&self, key: &[u8]) -> Result<(Position, Option<Bytes>), Flaw> {
+    pub(super) fn search(&self, key: &[u8]) -> Result<Position, Flaw> {
         search(self.entries(), key)
+    }
+
+    /// The first stored key above `key`, which belongs at `position`.
+    pub(super) fn key_above(&self, position: Position, key: &[u8]) -> Result<Option<Bytes>, Flaw> {
+        Ok(position.above(&self.body)?.map(|(entry, _)| [&key[..entry.shared], entry.suffix].concat().into()))
     }
 
     /// The number of a branch's child, `index <= count()`.
@@ -102,26 +106,13 @@ impl Raw {
         (&self.body[index * CHILD_BYTES..]).get_u64()
     }
 
-    /// The stored form of this leaf with one more key, of which `index` of its keys are smaller, if it has room for it.
-    /// Nothing but the new key and the one after it is packed anew.
-    pub(super) fn with_key(&self, index: usize, key: &[u8]) -> Result<Option<Vec<u8>>, Flaw> {
+    /// The stored form of this leaf with one more key, if it has room for it.
+    pub(super) fn with_key(&self, position: Position, key: &[u8]) -> Result<Option<Vec<u8>>, Flaw> {
         debug_assert_eq!(self.level, 0, "a branch gets children with its keys");
-        let mut entries = self.entries();
-        let mut neighbour = Vec::new();
-        for _ in 0..index {
-            entries.next()?.ok_or("a leaf has fewer keys than it counts")?.unpack_onto(&mut neighbour);
-        }
-        let before = self.body.len() - entries.rest().len();
         let mut out =
             Vec::with_capacity(HEADER_BYTES + self.body.len() + key.len() + ENTRY_LENGTHS_BYTES_MAX);
         write_header(&mut out, self.level, self.count + 1);
-        out.extend_from_slice(&self.body[..before]);
-        write_entry(&mut out, &neighbour, key);
-        if let Some(next) = entries.next()? {
-            next.unpack_onto(&mut neighbour);
-            write_entry(&mut out, key, &neighbour);
-        }
-        out.extend_from_slice(entries.rest());
+        position.splice(&self.body, key, &mut out)?;
         Ok(Some(out).filter(|out| load_of(self.count + 1, out.len()) <= LOAD_MAX))
     }
 
@@ -148,6 +139,8 @@ impl Node {
             write_entry(&mut out, previous, key);
             previous = key;
         }
+        // Caches and memtables count a row by its length.
+        out.shrink_to_fit();
         out
     }
 

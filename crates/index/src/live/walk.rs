@@ -72,9 +72,9 @@ impl Walk<'_> {
             if level == 0 {
                 return Ok(Some(Found { number, leaf: raw, end }));
             }
-            let (position, above) =
-                raw.search(target).map_err(|flaw| RowsError::corrupt(&row_key(self.prefix, number), flaw))?;
-            end = above.or(end);
+            let corrupt = |flaw| RowsError::corrupt(&row_key(self.prefix, number), flaw);
+            let position = raw.search(target).map_err(corrupt)?;
+            end = raw.key_above(position, target).map_err(corrupt)?.or(end);
             number = raw.child(position.index + usize::from(position.exact));
         }
         Ok(None)
