@@ -41,12 +41,15 @@ use std::ops::Range;
 
 use esker_types::{BucketId, DataId, ManifestId, RequestId, Sequence, Timestamp, UploadId};
 
+/// Most keys fit into this, so that building one allocates once.
+const KEY_BYTES_USUAL: usize = 72;
+
 /// Builds row keys.
 struct RowKey(Vec<u8>);
 
 impl RowKind {
     fn key(self) -> RowKey {
-        RowKey(self.tag().to_vec())
+        RowKey(Vec::with_capacity(KEY_BYTES_USUAL)).raw(self.tag())
     }
 
     /// The start of a bucket's rows, for a kind that buckets own.
@@ -72,15 +75,17 @@ impl RowKey {
     }
 
     fn object(mut self, key: &[u8]) -> RowKey {
+        // With room for the end mark and a sequence.
+        self.0.reserve(key.len() + 10);
         escape_into(&mut self.0, key);
         self.raw(&[0, 0])
     }
 }
 
 fn escape_into(out: &mut Vec<u8>, key: &[u8]) {
-    for byte in key {
-        out.push(*byte);
-        if *byte == 0 {
+    for part in key.split_inclusive(|byte| *byte == 0) {
+        out.extend_from_slice(part);
+        if part.ends_with(&[0]) {
             out.push(0xff);
         }
     }
@@ -285,6 +290,12 @@ pub fn acl(bucket: BucketId, key: &[u8], sequence: Sequence) -> Vec<u8> {
 pub fn split_version(row: &[u8]) -> Option<(Vec<u8>, Sequence)> {
     let (key, rest) = split_object_key(row.get(9..)?)?;
     Some((key, version_rest(rest)?))
+}
+
+/// The [`key_versions`] prefix and the sequence of a version's row key.
+pub fn split_key_versions(row: &[u8]) -> Option<(&[u8], Sequence)> {
+    let (prefix, rest) = row.split_last_chunk::<8>()?;
+    Some((prefix, version_rest(rest)?))
 }
 
 /// What follows the object key in a version's row key.

@@ -188,7 +188,7 @@ fn apply_until(
     if let Some(OutcomeRecord(first)) = load(rows, &outcome_key)? {
         return Ok(first);
     }
-    let mut record: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
+    let mut record: GroupRecord = load(rows, keys::RowKind::Group.tag())?.unwrap_or_default();
     let before = record.clock();
     // If the clock really returns to the abandoned time, the leader commits one of these first.
     if before.is_abandoned(command.proposed_at)

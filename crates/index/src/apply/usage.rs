@@ -107,12 +107,13 @@ pub(super) fn change_prefix(
     }
     bucket.usage.total = bucket.usage.total + change;
     account_quota::add(context, &bucket.owner, change.bytes())?;
-    let (own, others) = (keys::prefix_usage(id, prefix), keys::other_usage(id));
+    let own = keys::prefix_usage(id, prefix);
     if let Some(usage) = load::<Usage>(context.rows, &own)? {
         let is_left = put(context, own, usage + change);
         bucket.usage.prefixes -= u32::from(!is_left);
         return Ok(());
     }
+    let others = keys::other_usage(id);
     match load::<Usage>(context.rows, &others)? {
         Some(usage) => {
             put(context, others, usage + change);

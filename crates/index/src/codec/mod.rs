@@ -62,22 +62,26 @@ impl Writer {
     }
 
     /// One byte.
+    #[inline]
     pub fn u8(&mut self, value: u8) -> &mut Writer {
         self.bytes.push(value);
         self
     }
 
     /// Two bytes.
+    #[inline]
     pub fn u16(&mut self, value: u16) -> &mut Writer {
         self.raw(&value.to_be_bytes())
     }
 
     /// Four bytes.
+    #[inline]
     pub fn u32(&mut self, value: u32) -> &mut Writer {
         self.raw(&value.to_be_bytes())
     }
 
     /// Eight bytes.
+    #[inline]
     pub fn u64(&mut self, value: u64) -> &mut Writer {
         self.raw(&value.to_be_bytes())
     }
@@ -88,11 +92,13 @@ impl Writer {
     }
 
     /// 0 or 1.
+    #[inline]
     pub fn flag(&mut self, holds: bool) -> &mut Writer {
         self.u8(u8::from(holds))
     }
 
     /// Bytes whose length the reader knows.
+    #[inline]
     pub fn raw(&mut self, bytes: &[u8]) -> &mut Writer {
         self.bytes.extend_from_slice(bytes);
         self
@@ -116,6 +122,7 @@ impl Writer {
     }
 
     /// A time in microseconds.
+    #[inline]
     pub fn time(&mut self, time: Timestamp) -> &mut Writer {
         self.u64(time.0)
     }
@@ -220,6 +227,7 @@ impl Reader {
     }
 
     /// Bytes of a known length.
+    #[inline]
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
         let bytes = *self.rest.first_chunk().ok_or(Malformed(self.what))?;
         self.rest.advance(N);
@@ -227,21 +235,25 @@ impl Reader {
     }
 
     /// One byte.
+    #[inline]
     pub fn u8(&mut self) -> Result<u8, Malformed> {
         Ok(self.array::<1>()?[0])
     }
 
     /// Two bytes.
+    #[inline]
     pub fn u16(&mut self) -> Result<u16, Malformed> {
         Ok(u16::from_be_bytes(self.array()?))
     }
 
     /// Four bytes.
+    #[inline]
     pub fn u32(&mut self) -> Result<u32, Malformed> {
         Ok(u32::from_be_bytes(self.array()?))
     }
 
     /// Eight bytes.
+    #[inline]
     pub fn u64(&mut self) -> Result<u64, Malformed> {
         Ok(u64::from_be_bytes(self.array()?))
     }
@@ -252,6 +264,7 @@ impl Reader {
     }
 
     /// 0 or 1.
+    #[inline]
     pub fn flag(&mut self) -> Result<bool, Malformed> {
         match self.u8()? {
             0 => Ok(false),
@@ -268,14 +281,20 @@ impl Reader {
 
     /// Length-prefixed UTF-8.
     pub fn text(&mut self) -> Result<String, Malformed> {
+        self.parsed(|text| Some(text.to_owned()))
+    }
+
+    /// A value that is stored as text, without an intermediate copy.
+    fn parsed<T>(&mut self, parse: impl FnOnce(&str) -> Option<T>) -> Result<T, Malformed> {
         let length = self.u32()? as usize;
         let bytes = self.rest.get(..length).ok_or(Malformed(self.what))?;
-        let text = std::str::from_utf8(bytes).map_err(|_| Malformed(self.what))?.to_owned();
+        let value = std::str::from_utf8(bytes).ok().and_then(parse).ok_or(Malformed(self.what))?;
         self.rest.advance(length);
-        Ok(text)
+        Ok(value)
     }
 
     /// A time in microseconds.
+    #[inline]
     pub fn time(&mut self) -> Result<Timestamp, Malformed> {
         Ok(Timestamp(self.u64()?))
     }

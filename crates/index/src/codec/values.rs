@@ -35,9 +35,9 @@ wire! { enum IpAddr { 4 => V4(address), 6 => V6(address) } }
 
 // Buckets and versions.
 wire! {
-    BucketName: |name, w| w.text(name.as_str()), |r| BucketName::parse(&r.text()?).map_err(|_| r.malformed());
+    BucketName: |name, w| w.text(name.as_str()), |r| r.parsed(|text| BucketName::parse(text).ok());
     SnapshotName: |name, w| w.text(name.as_str()), |r| SnapshotName::parse(&r.text()?).map_err(|_| r.malformed());
-    ObjectKey: |key, w| w.text(key.as_str()), |r| ObjectKey::parse(r.text()?).map_err(|_| r.malformed());
+    ObjectKey: |key, w| w.text(key.as_str()), |r| r.parsed(|text| ObjectKey::parse(text).ok());
     VersionId: |id, w| match id {
         VersionId::Null => w.u8(0),
         VersionId::Id(id) => w.u8(1).raw(id.uuid().as_bytes()),
