@@ -115,7 +115,7 @@ impl Group {
             let encoded = encoded.take().unwrap_or_else(|| command.encode());
             let attempt = match self.leader() {
                 Some((leader, peer)) if leader != self.node() => {
-                    let call = forward::propose(self, leader, &peer, encoded, left);
+                    let call = Box::pin(forward::propose(self, leader, &peer, encoded, left));
                     self.while_leading(leader, call).await
                 }
                 _ => self.propose_here(command, encoded).await,

@@ -133,15 +133,15 @@ impl Timer {
 
     /// Records how long it took, and passes its result on.
     pub(super) fn finish<T>(self, result: Result<T, MetadataError>) -> Result<T, MetadataError> {
-        let label = match &result {
-            Ok(_) => "ok",
-            Err(MetadataError::Unavailable(_)) => "unavailable",
-            Err(MetadataError::Unknown(_)) => "unknown",
-            Err(MetadataError::Full | MetadataError::Rationed) => "full",
-            Err(MetadataError::Failed(_)) => "failed",
+        // With literal labels the macro allocates nothing.
+        let histogram = match &result {
+            Ok(_) => histogram!(self.metric, "result" => "ok"),
+            Err(MetadataError::Unavailable(_)) => histogram!(self.metric, "result" => "unavailable"),
+            Err(MetadataError::Unknown(_)) => histogram!(self.metric, "result" => "unknown"),
+            Err(MetadataError::Full | MetadataError::Rationed) => histogram!(self.metric, "result" => "full"),
+            Err(MetadataError::Failed(_)) => histogram!(self.metric, "result" => "failed"),
         };
-        let seconds = self.clock.monotonic().saturating_sub(self.started).as_secs_f64();
-        histogram!(self.metric, "result" => label).record(seconds);
+        histogram.record(self.clock.monotonic().saturating_sub(self.started).as_secs_f64());
         result
     }
 }
