@@ -4,8 +4,10 @@
 //! **Architecture Invariant:** the index knows no engine. Whoever hosts it hands in something that can read
 //! rows, and commits the overlay's changes as one atomic batch.
 
+use crate::keys;
 use bytes::Bytes;
-use std::cell::RefCell;
+use esker_types::Sequence;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 
@@ -44,6 +46,29 @@ pub trait ReadRows {
     /// Visits the rows with `start <= key < end` in ascending order until `visit` breaks. Reads lazily: rows
     /// that are not visited are not read.
     fn scan(&self, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> Result<(), RowsError>;
+
+    /// The first row under a prefix that [`keys::key_versions`] made. Unlike a scan, a host can cache this.
+    fn newest_version(&self, prefix: &[u8]) -> Result<Option<VersionRow>, RowsError> {
+        scan_newest_version(self, prefix)
+    }
+}
+
+/// A version's sequence and the value of its row.
+pub type VersionRow = (Sequence, Bytes);
+
+fn scan_newest_version(
+    rows: &(impl ReadRows + ?Sized),
+    prefix: &[u8],
+) -> Result<Option<VersionRow>, RowsError> {
+    let mut first = Ok(None);
+    rows.scan(prefix, &keys::prefix_end(prefix), &mut |row, value| {
+        first = match row.strip_prefix(prefix).and_then(keys::version_rest) {
+            Some(sequence) => Ok(Some((sequence, value.clone()))),
+            None => Err(RowsError::corrupt(row, "bad version key")),
+        };
+        ControlFlow::Break(())
+    })?;
+    first
 }
 
 /// Rows that can be changed. A change is seen by every later read through the same value.
@@ -54,28 +79,54 @@ pub trait Rows: ReadRows {
     fn delete(&mut self, key: Vec<u8>);
 }
 
-/// An overlay keeps at most so many rows that it has read, and none that is larger than this.
-const KEPT_ROWS_MAX: usize = 256;
-const KEPT_ROW_BYTES_MAX: usize = 16 << 10;
+/// A key that sorts like its bytes. Most comparisons end at `head`, without a call of `memcmp`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SortKey<'a> {
+    /// The first bytes, padded with zeros.
+    head: u128,
+    bytes: Cow<'a, [u8]>,
+}
+
+impl<'a> SortKey<'a> {
+    fn new(bytes: impl Into<Cow<'a, [u8]>>) -> SortKey<'a> {
+        let (bytes, mut head) = (bytes.into(), [0; 16]);
+        let length = bytes.len().min(head.len());
+        head[..length].copy_from_slice(&bytes[..length]);
+        SortKey { head: u128::from_be_bytes(head), bytes }
+    }
+}
 
 /// Changes over a base that stays as it is: key to new value, or to `None` where the row is removed.
 pub struct Overlay<'a, R: ReadRows + ?Sized> {
     base: &'a R,
-    changes: BTreeMap<Vec<u8>, Option<Bytes>>,
-    /// What the base answered. The commands of a batch keep asking for the same inner nodes of the live-key tree, and for quotas and
-    /// settings that nobody set; a miss costs an engine a look at each of its levels.
-    read: RefCell<BTreeMap<Vec<u8>, Option<Bytes>>>,
+    changes: BTreeMap<SortKey<'a>, Option<Bytes>>,
 }
 
 impl<'a, R: ReadRows + ?Sized> Overlay<'a, R> {
     /// No changes yet.
     pub fn new(base: &'a R) -> Overlay<'a, R> {
-        Overlay { base, changes: BTreeMap::new(), read: RefCell::default() }
+        Overlay { base, changes: BTreeMap::new() }
+    }
+
+    /// The rows as they are once these changes are committed, whether or not `base` has them yet.
+    pub fn after(base: &'a R, changes: &'a [(Vec<u8>, Option<Bytes>)]) -> Overlay<'a, R> {
+        let changes = changes.iter().map(|(key, change)| (SortKey::new(key), change.clone()));
+        Overlay { base, changes: changes.collect() }
     }
 
     /// The changes, in key order, to be committed as one batch.
     pub fn into_changes(self) -> BTreeMap<Vec<u8>, Option<Bytes>> {
-        self.changes
+        self.into_sorted().collect()
+    }
+
+    /// The same without building a map.
+    pub fn into_sorted(self) -> impl Iterator<Item = (Vec<u8>, Option<Bytes>)> {
+        self.changes.into_iter().map(|(key, change)| (key.bytes.into_owned(), change))
+    }
+
+    /// Shortens the keys' lifetime, so that a borrowed one can be looked up.
+    fn changes(&self) -> &BTreeMap<SortKey<'_>, Option<Bytes>> {
+        &self.changes
     }
 
     /// How many rows were changed.
@@ -91,25 +142,25 @@ impl<'a, R: ReadRows + ?Sized> Overlay<'a, R> {
 
 impl<R: ReadRows + ?Sized> ReadRows for Overlay<'_, R> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RowsError> {
-        if let Some(known) = self.changes.get(key).cloned().or_else(|| self.read.borrow().get(key).cloned()) {
-            return Ok(known);
+        self.changes().get(&SortKey::new(key)).map_or_else(|| self.base.get(key), |change| Ok(change.clone()))
+    }
+
+    fn newest_version(&self, prefix: &[u8]) -> Result<Option<VersionRow>, RowsError> {
+        match self.changes().range(SortKey::new(prefix)..).next() {
+            Some((key, _)) if key.bytes.starts_with(prefix) => scan_newest_version(self, prefix),
+            _ => self.base.newest_version(prefix),
         }
-        let (found, mut read) = (self.base.get(key)?, self.read.borrow_mut());
-        if found.as_ref().is_none_or(|row| row.len() <= KEPT_ROW_BYTES_MAX && read.len() < KEPT_ROWS_MAX) {
-            read.insert(key.to_vec(), found.clone());
-        }
-        Ok(found)
     }
 
     fn scan(&self, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> Result<(), RowsError> {
         if start >= end {
             return Ok(());
         }
-        let bounds = (Bound::Included(start), Bound::Excluded(end));
-        let mut changes = self.changes.range::<[u8], _>(bounds).peekable();
+        let changes = self.changes().range(SortKey::new(start)..SortKey::new(end));
+        let mut changes = changes.map(|(key, change)| (&*key.bytes, change)).peekable();
         let mut ended = false;
         self.base.scan(start, end, &mut |key, value| {
-            while let Some((changed, change)) = changes.next_if(|(changed, _)| changed.as_slice() < key) {
+            while let Some((changed, change)) = changes.next_if(|(changed, _)| *changed < key) {
                 if let Some(value) = change
                     && visit(changed, value).is_break()
                 {
@@ -117,7 +168,7 @@ impl<R: ReadRows + ?Sized> ReadRows for Overlay<'_, R> {
                     return ControlFlow::Break(());
                 }
             }
-            let flow = match changes.next_if(|(changed, _)| changed.as_slice() == key) {
+            let flow = match changes.next_if(|(changed, _)| *changed == key) {
                 Some((_, Some(value))) => visit(key, value),
                 Some((_, None)) => ControlFlow::Continue(()),
                 None => visit(key, value),
@@ -141,11 +192,11 @@ impl<R: ReadRows + ?Sized> ReadRows for Overlay<'_, R> {
 
 impl<R: ReadRows + ?Sized> Rows for Overlay<'_, R> {
     fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.changes.insert(key, Some(value.into()));
+        self.changes.insert(SortKey::new(key), Some(value.into()));
     }
 
     fn delete(&mut self, key: Vec<u8>) {
-        self.changes.insert(key, None);
+        self.changes.insert(SortKey::new(key), None);
     }
 }
 
@@ -197,5 +248,23 @@ impl Rows for MemoryRows {
 
     fn delete(&mut self, key: Vec<u8>) {
         self.rows.remove(&key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SortKey;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn sort_keys_compare_like_their_bytes(
+            shared in vec(0..2u8, 0..20),
+            ends in [vec(0..3u8, 0..4), vec(0..3u8, 0..4)],
+        ) {
+            let [a, b] = ends.map(|end| [&shared[..], &end].concat());
+            prop_assert_eq!(SortKey::new(&a).cmp(&SortKey::new(&b)), a.cmp(&b));
+        }
     }
 }

@@ -151,16 +151,11 @@ pub(crate) type Placed = (Sequence, VersionRecord);
 
 /// The newest version of a key: object or marker.
 pub(crate) fn newest(rows: &dyn ReadRows, bucket: BucketId, key: &[u8]) -> Result<Option<Placed>, RowsError> {
-    let start = keys::key_versions(bucket, key);
-    let mut first = None;
-    rows.scan(&start, &keys::prefix_end(&start), &mut |row, value| {
-        first = Some((row.to_vec(), value.clone()));
-        ControlFlow::Break(())
-    })?;
-    let Some((row, value)) = first else { return Ok(None) };
-    let (_, sequence) =
-        keys::split_version(&row).ok_or_else(|| RowsError::corrupt(&row, "bad version key"))?;
-    let record = VersionRecord::decode(value).map_err(|e| RowsError::corrupt(&row, e.to_string()))?;
+    let Some((sequence, value)) = rows.newest_version(&keys::key_versions(bucket, key))? else {
+        return Ok(None);
+    };
+    let record = VersionRecord::decode(value)
+        .map_err(|e| RowsError::corrupt(&keys::version(bucket, key, sequence), e.to_string()))?;
     Ok(Some((sequence, record)))
 }
 

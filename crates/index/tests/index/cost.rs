@@ -269,18 +269,6 @@ fn cost_of(group: &Group, body: CommandBody) -> [usize; 3] {
     [rows.gets.get(), rows.scans.get(), written]
 }
 
-#[test]
-fn an_absent_row_is_read_once_in_a_batch_and_seen_when_it_is_written() {
-    let rows = Reads { rows: &MemoryRows::default(), gets: Cell::new(0), scans: Cell::new(0) };
-    let mut overlay = Overlay::new(&rows);
-    for _ in 0..3 {
-        assert_eq!(overlay.get(b"quota").expect("rows can be read"), None);
-    }
-    esker_index::rows::Rows::put(&mut overlay, b"quota".to_vec(), b"7".to_vec());
-    assert_eq!(overlay.get(b"quota").expect("rows can be read"), Some("7".into()));
-    assert_eq!(rows.gets.get(), 1);
-}
-
 /// Usage costs a small PUT one row: that of the prefix. Only an overwrite looks for the version that it follows.
 #[test]
 fn to_count_usage_a_put_reads_and_writes_one_more_row() {

@@ -1,6 +1,6 @@
 //! Applies a chunk of log entries as one batch.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -14,7 +14,7 @@ use crate::types::{Applied, CommandBytes, SnapshotMeta, StoredMembership};
 
 /// What applying a chunk gives.
 struct Effects {
-    changes: BTreeMap<Vec<u8>, Option<Bytes>>,
+    changes: Vec<(Vec<u8>, Option<Bytes>)>,
     meta: SnapshotMeta,
     answers: Vec<Applied>,
 }
@@ -45,9 +45,11 @@ pub(crate) fn apply(rows: &GroupRows, chunk: Chunk) -> Result<(), RowsFailure> {
         view.bounds.additions(view.pointer.applied, chunk.iter().map(|(entry, _)| entry))
     };
     rows.add_term_bounds(&bounds)?;
-    rows.commit(changes, meta)?;
-    if !refused.is_empty() {
-        // After a crash nobody would wait for the entry, and nothing would show that it was refused.
+    let must_sync = !refused.is_empty() || is_corrupt_and_alone(rows, &meta);
+    rows.commit(&changes, meta)?;
+    if must_sync {
+        // After a crash nobody would wait for these entries. Nothing would show that one was refused, and one that found its rows
+        // in the cache could meet corrupt ones.
         rows.engine().sync()?;
     }
     for ((_, responder), applied) in chunk.into_iter().zip(answers) {
@@ -94,7 +96,7 @@ fn effects(rows: &GroupRows, chunk: &Chunk, refused: &BTreeSet<u64>) -> Result<E
         });
         meta.last_log_id = Some(entry.log_id);
     }
-    Ok(Effects { changes: overlay.into_changes(), meta, answers })
+    Ok(Effects { changes: overlay.into_sorted().collect(), meta, answers })
 }
 
 fn is_corrupt_and_alone(rows: &GroupRows, meta: &SnapshotMeta) -> bool {

@@ -1,5 +1,7 @@
 //! Where a group's rows are kept: two keyspaces per generation, and one pointer row that says which generation counts.
 
+mod cache;
+mod outcomes;
 mod pointer;
 mod store;
 mod stored;

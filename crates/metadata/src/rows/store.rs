@@ -1,10 +1,9 @@
 //! One group's rows in the engine. Every method blocks: async callers use a blocking thread.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use esker_index::clock::GroupClock;
 use esker_index::codec::Malformed;
 use esker_index::keys::{self, RowKind};
@@ -15,6 +14,7 @@ use esker_types::{FormatLevel, GroupId, Timestamp};
 use tokio::sync::watch;
 
 use crate::codec::{Encoded, encode_option};
+use crate::rows::cache::RowCache;
 use crate::rows::pointer::{POINTERS, keyspace_name, keyspace_prefix};
 use crate::rows::waiters::Waiters;
 use crate::rows::{MARK, Marks, Pointer, RowsView, Spaces, StoredRows, TermBounds};
@@ -100,7 +100,12 @@ impl GroupRows {
             engine,
             group,
             pointers,
-            current: RwLock::new(Arc::new(RowsView { rows, pointer, bounds })),
+            current: RwLock::new(Arc::new(RowsView {
+                cache: RowCache::of(group, &rows),
+                rows,
+                pointer,
+                bounds,
+            })),
             next_generation,
             applied_entries,
             object_writes: AtomicU64::new(0),
@@ -122,7 +127,8 @@ impl GroupRows {
         let spaces = Spaces::open(&*engine, &name)?;
         let rows = StoredRows::new(engine.view()?, spaces);
         let next_generation = AtomicU64::new(pointer.generation + 1);
-        let current = RwLock::new(Arc::new(RowsView { rows, pointer, bounds: Arc::default() }));
+        let cache = RowCache::of(group, &rows);
+        let current = RwLock::new(Arc::new(RowsView { rows, pointer, bounds: Arc::default(), cache }));
         let (applied_entries, clock) = (watch::Sender::new(0), RwLock::default());
         let level = AtomicU16::new(FormatLevel::default().number());
         let waiters = Waiters::default();
@@ -182,7 +188,8 @@ impl GroupRows {
         // Otherwise a commit came between, which shows its own.
         if current.pointer == pointer {
             let rows = StoredRows::new(view, current.rows.spaces().clone());
-            let renewed = RowsView { rows, pointer, bounds: Arc::clone(&current.bounds) };
+            let renewed =
+                RowsView { rows, pointer, bounds: Arc::clone(&current.bounds), cache: current.cache.clone() };
             let before = std::mem::replace(&mut *current, Arc::new(renewed));
             drop(current);
             drop(before);
@@ -196,12 +203,14 @@ impl GroupRows {
         spaces: Spaces,
         pointer: Pointer,
         bounds: Arc<TermBounds>,
+        cache: RowCache,
         record: GroupRecord,
     ) -> Result<(), RowsFailure> {
         let entries = applied_entries(&pointer);
         // Before the rows: who reads them finds a level that is no lower than theirs.
         self.level.fetch_max(record.level.number(), Ordering::Relaxed);
-        let rows = Arc::new(RowsView { rows: StoredRows::new(self.engine.view()?, spaces), pointer, bounds });
+        let rows =
+            Arc::new(RowsView { rows: StoredRows::new(self.engine.view()?, spaces), pointer, bounds, cache });
         let before =
             std::mem::replace(&mut *self.current.write().unwrap_or_else(PoisonError::into_inner), rows);
         // Closing a view may take the engine a while.
@@ -218,19 +227,24 @@ impl GroupRows {
     /// like [`switch`](Self::switch): it does one thing at a time.
     pub(crate) fn commit(
         &self,
-        changes: BTreeMap<Vec<u8>, Option<Bytes>>,
+        changes: &[(Vec<u8>, Option<Bytes>)],
         meta: SnapshotMeta,
     ) -> Result<(), RowsFailure> {
         let current = self.view();
         let spaces = current.rows.spaces();
-        let record = group_record(changes.get(&keys::group()).cloned().flatten())?;
+        let group_row = changes.iter().find(|(key, _)| key == RowKind::Group.tag());
+        let record = group_record(group_row.and_then(|(_, value)| value.clone()))?;
         let mut newest_inline = match &current.pointer.marks {
             Marks::Both { inline } => inline.clone(),
             Marks::None | Marks::Main => None,
         };
-        let (mut batch, mut awaitable) = (Batch::new(), Vec::new());
+        let (mut batch, mut awaitable) = (Batch::with_capacity(changes.len() + 2), Vec::new());
+        // Sharing each key by itself would cost an allocation.
+        let mut all_keys = BytesMut::with_capacity(changes.iter().map(|(key, _)| key.len()).sum());
+        changes.iter().for_each(|(key, _)| all_keys.extend_from_slice(key));
+        let mut all_keys = all_keys.freeze();
         for (key, change) in changes {
-            let key = Bytes::from(key);
+            let key = all_keys.split_to(key.len());
             if change.is_some() && RowKind::AWAITABLE.iter().any(|kind| key.starts_with(kind.tag())) {
                 awaitable.push(key.clone());
             }
@@ -243,7 +257,7 @@ impl GroupRows {
                 }
             }
             match change {
-                Some(value) => batch.put(keyspace, key, value),
+                Some(value) => batch.put(keyspace, key, value.clone()),
                 None => batch.delete(keyspace, key),
             }
         }
@@ -256,7 +270,13 @@ impl GroupRows {
         batch.put(&spaces.main, MARK, encode_option(pointer.applied.as_ref()));
         batch.put(&self.pointers, Pointer::key(self.group), pointer.encode());
         self.engine.commit(batch, Durability::Buffered)?;
-        self.show(spaces.clone(), pointer, Arc::clone(&current.bounds), record)?;
+        self.show(
+            spaces.clone(),
+            pointer,
+            Arc::clone(&current.bounds),
+            current.cache.advance(changes),
+            record,
+        )?;
         self.waiters.wake(&awaitable);
         Ok(())
     }
@@ -300,8 +320,10 @@ impl GroupRows {
         bounds: TermBounds,
     ) -> Result<(), RowsFailure> {
         let SnapshotMeta { last_log_id: applied, last_membership: membership } = meta;
-        let marks =
-            Marks::Both { inline: StoredRows::new(self.engine.view()?, spaces.clone()).newest_inline()? };
+        let received = StoredRows::new(self.engine.view()?, spaces.clone());
+        let (marks, cache) =
+            (Marks::Both { inline: received.newest_inline()? }, RowCache::of(self.group, &received));
+        drop(received);
         let pointer = Pointer { generation, applied, membership, marks };
         let record = group_record(self.engine.get(&spaces.main, &keys::group())?)?;
         let mut batch = Batch::new();
@@ -310,7 +332,7 @@ impl GroupRows {
         batch.put(&self.pointers, TermBounds::key(self.group), bounds.row(generation));
         let old = self.view().rows.spaces().clone();
         self.engine.commit(batch, Durability::Synced)?;
-        self.show(spaces, pointer, Arc::new(bounds), record)?;
+        self.show(spaces, pointer, Arc::new(bounds), cache, record)?;
         old.drop(&*self.engine)?;
         Ok(())
     }

@@ -42,6 +42,21 @@ impl Spaces {
         engine.drop_keyspace(self.inline.name())
     }
 
+    /// Splits a range of keys by keyspace, in order.
+    fn parts<'a>(
+        &self,
+        from: &'a [u8],
+        to: &'a [u8],
+    ) -> impl Iterator<Item = (&Keyspace, &'a [u8], &'a [u8])> {
+        let (apart, to) = (keys::INLINE_MANIFESTS, to.min(MARK));
+        let parts = [
+            (&self.main, from, to.min(apart.start)),
+            (&self.inline, from.max(apart.start), to.min(apart.end)),
+            (&self.main, from.max(apart.end), to),
+        ];
+        parts.into_iter().filter(|(_, from, to)| from < to)
+    }
+
     /// The keyspace of a row.
     pub(crate) fn of(&self, key: &[u8]) -> &Keyspace {
         if keys::INLINE_MANIFESTS.contains(&key) { &self.inline } else { &self.main }
@@ -90,45 +105,24 @@ impl StoredRows {
 
     /// The newest row with an object's bytes.
     pub(crate) fn newest_inline(&self) -> Result<Option<Bytes>, KvError> {
-        let mut newest = self.view.range(&self.spaces.inline, KeyRange::all(), Direction::Backward)?;
-        Ok(newest.next().transpose()?.map(|(key, _)| key))
+        self.last_key(&self.spaces.inline, KeyRange::all())
     }
 
-    /// The rows of the index from one key to before another, in the order of their keys.
-    fn range(&self, from: &[u8], to: &[u8]) -> Result<Pairs<'_>, KvError> {
-        self.across_keyspaces(from, to, |keyspace, range| {
-            self.view.range(keyspace, range, Direction::Forward)
-        })
+    /// The key of the outcome with the latest deadline.
+    pub(super) fn last_outcome(&self) -> Result<Option<Bytes>, KvError> {
+        self.last_key(&self.spaces.main, KeyRange::prefix(keys::RowKind::Outcome.tag()))
     }
 
-    /// All of them, as a scan that outlives the view.
+    fn last_key(&self, keyspace: &Keyspace, range: KeyRange) -> Result<Option<Bytes>, KvError> {
+        Ok(self.view.range(keyspace, range, Direction::Backward)?.next().transpose()?.map(|(key, _)| key))
+    }
+
+    /// All rows of the index in the order of their keys, as a scan that outlives the view.
     pub(crate) fn all(&self) -> Result<Pairs<'static>, KvError> {
-        self.across_keyspaces(&[], MARK, |keyspace, range| Arc::clone(&self.view).into_range(keyspace, range))
-    }
-
-    fn across_keyspaces<'a>(
-        &self,
-        from: &[u8],
-        to: &[u8],
-        scan: impl Fn(&Keyspace, KeyRange) -> Result<Pairs<'a>, KvError>,
-    ) -> Result<Pairs<'a>, KvError> {
-        let (Spaces { inline, main }, apart) = (&self.spaces, keys::INLINE_MANIFESTS);
-        let to = to.min(MARK);
-        let parts = [
-            (main, from, to.min(apart.start)),
-            (inline, from.max(apart.start), to.min(apart.end)),
-            (main, from.max(apart.end), to),
-        ];
-        let mut pairs: Option<Pairs<'a>> = None;
-        for (keyspace, from, to) in parts.into_iter().filter(|(_, from, to)| from < to) {
-            let range = KeyRange::from_to(Bytes::copy_from_slice(from), Bytes::copy_from_slice(to));
-            let more = scan(keyspace, range)?;
-            pairs = Some(match pairs {
-                Some(before) => Box::new(before.chain(more)),
-                None => more,
-            });
-        }
-        Ok(pairs.unwrap_or_else(|| Box::new(std::iter::empty())))
+        let scans = self.spaces.parts(&[], MARK).map(|(keyspace, from, to)| {
+            Arc::clone(&self.view).into_range(keyspace, KeyRange::from_to(from.to_vec(), to.to_vec()))
+        });
+        Ok(Box::new(scans.collect::<Result<Vec<_>, _>>()?.into_iter().flatten()))
     }
 }
 
@@ -142,9 +136,14 @@ impl ReadRows for StoredRows {
     }
 
     fn scan(&self, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> Result<(), RowsError> {
-        for pair in self.range(start, end).map_err(|error| failed(&error))? {
-            let (key, value) = pair.map_err(|error| failed(&error))?;
-            if let ControlFlow::Break(()) = visit(&key, &value) {
+        let mut flow = ControlFlow::Continue(());
+        for (keyspace, from, to) in self.spaces.parts(start, end) {
+            let scanned = self.view.scan(keyspace, from, to, &mut |key, value| {
+                flow = visit(key, value);
+                flow
+            });
+            scanned.map_err(|error| failed(&error))?;
+            if flow.is_break() {
                 break;
             }
         }

@@ -4,9 +4,10 @@ use std::iter::once;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use esker_index::rows::{ReadRows, RowsError, Visit};
+use esker_index::rows::{ReadRows, RowsError, VersionRow, Visit};
 use esker_kv::Pairs;
 
+use crate::rows::cache::RowCache;
 use crate::rows::{Pointer, StoredRows, TermBounds};
 
 /// Rows that never change, and the log entry that they are the result of. Reading blocks on the engine.
@@ -15,6 +16,7 @@ pub(crate) struct RowsView {
     pub(crate) rows: StoredRows,
     pub(crate) pointer: Pointer,
     pub(crate) bounds: Arc<TermBounds>,
+    pub(super) cache: RowCache,
 }
 
 impl RowsView {
@@ -29,7 +31,11 @@ impl RowsView {
 
 impl ReadRows for RowsView {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RowsError> {
-        self.rows.get(key)
+        self.cache.get(&self.rows, key)
+    }
+
+    fn newest_version(&self, prefix: &[u8]) -> Result<Option<VersionRow>, RowsError> {
+        self.cache.newest_version(&self.rows, prefix)
     }
 
     fn scan(&self, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> Result<(), RowsError> {

@@ -1,5 +1,6 @@
 //! Scenarios over whole nodes, and checks of formats and of openraft's contracts.
 
+mod backlog;
 mod catch_up;
 mod cluster;
 mod crash;

@@ -1,6 +1,5 @@
 //! The rows of a group in their keyspaces: what is noticed when some are lost, and what earlier versions wrote.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -21,7 +20,7 @@ pub(super) fn meta(index: u64) -> SnapshotMeta {
 pub(super) fn rows_with(engine: &Arc<dyn Engine>, names: &[&str], index: u64) -> Arc<GroupRows> {
     let rows = GroupRows::open(Arc::clone(engine), GROUP).unwrap();
     let changes = names.iter().map(|name| (name.as_bytes().to_vec(), Some(Bytes::from(vec![7; 1000]))));
-    rows.commit(changes.collect(), meta(index)).unwrap();
+    rows.commit(&Vec::from_iter(changes), meta(index)).unwrap();
     Arc::new(rows)
 }
 
@@ -55,9 +54,9 @@ fn rows_that_are_older_than_the_row_about_them_are_refused() {
 fn a_lost_keyspace_of_inline_manifests_is_noticed_by_the_newest_one() {
     let engine = memory();
     let rows = rows_with(&engine, &["M\0first", "M\0newest", "M\x01other"], 3);
-    let change = |key: &str| BTreeMap::from([(key.as_bytes().to_vec(), None)]);
+    let change = |key: &str| Vec::from([(key.as_bytes().to_vec(), None)]);
     // What is deleted first can't be missed.
-    rows.commit(change("M\0first"), meta(4)).unwrap();
+    rows.commit(&change("M\0first"), meta(4)).unwrap();
     drop(rows);
     assert!(GroupRows::open(Arc::clone(&engine), GROUP).is_ok());
     engine.drop_keyspace("sm-0-0-inline").unwrap();
@@ -66,7 +65,7 @@ fn a_lost_keyspace_of_inline_manifests_is_noticed_by_the_newest_one() {
 
     let engine = memory();
     let rows = rows_with(&engine, &["M\0first", "M\0newest"], 3);
-    rows.commit(change("M\0newest"), meta(4)).unwrap();
+    rows.commit(&change("M\0newest"), meta(4)).unwrap();
     drop(rows);
     assert_eq!(names(&GroupRows::open(engine, GROUP).unwrap()), ["M\0first"]);
 }
@@ -117,7 +116,7 @@ fn inline_manifests_of_a_version_with_one_keyspace_move_to_theirs() {
         assert_eq!(rows.pointer().marks, Marks::Main);
     }
     let rows = GroupRows::open(Arc::clone(&engine), GROUP).unwrap();
-    rows.commit(BTreeMap::from([(b"M\0a".to_vec(), None)]), meta(4)).unwrap();
+    rows.commit(&Vec::from([(b"M\0a".to_vec(), None)]), meta(4)).unwrap();
     drop(rows);
     let rows = GroupRows::open(engine, GROUP).unwrap();
     assert_eq!(names(&rows), ["L", "M\0b", "M\0c", "M\0d", "N"]);
@@ -137,7 +136,42 @@ fn rows_of_a_version_without_marks_are_opened_and_get_one() {
     engine.commit(batch, Durability::Synced).unwrap();
     let rows = GroupRows::open(Arc::clone(&engine), GROUP).unwrap();
     assert_eq!(rows.pointer().marks, Marks::None);
-    rows.commit(BTreeMap::new(), meta(4)).unwrap();
+    rows.commit(&[], meta(4)).unwrap();
     drop(rows);
     assert_eq!(GroupRows::open(engine, GROUP).unwrap().pointer().marks, Marks::Both { inline: None });
+}
+
+#[test]
+fn the_cache_ignores_failed_commits_and_ends_with_its_generation() {
+    let rows = rows_with(&memory(), &["Bname"], 3);
+    let read = || rows.view().get(b"Bname").unwrap();
+    let (old, value) = (rows.view(), read());
+    let change = |key: &str, value: &'static str| (key.as_bytes().to_vec(), Some(Bytes::from(value)));
+    // The engine refuses an empty key.
+    assert!(rows.commit(&[change("", ""), change("Bname", "failed")], meta(4)).is_err());
+    rows.commit(&[], meta(4)).unwrap();
+    assert_eq!(read(), value);
+    rows.commit(&[change("Bname", "new")], meta(5)).unwrap();
+    rows.renew().unwrap();
+    assert_eq!(read().unwrap(), "new");
+
+    let (generation, spaces) = rows.fresh_spaces().unwrap();
+    rows.switch(generation, spaces, meta(9), Default::default()).unwrap();
+    assert_eq!(old.get(b"Bname").unwrap(), value);
+    assert_eq!(read(), None);
+}
+
+#[test]
+fn outcomes_are_found_after_a_restart_and_in_received_rows() {
+    let (engine, stored) = (memory(), ["R00000001-a", "R00000002-b"]);
+    drop(rows_with(&engine, &stored, 3));
+    let rows = GroupRows::open(Arc::clone(&engine), GROUP).unwrap();
+    let has = |key: &str| rows.view().get(key.as_bytes()).unwrap().is_some();
+    assert_eq!(stored.map(has), [true; 2]);
+
+    let ((generation, spaces), mut batch) = (rows.fresh_spaces().unwrap(), Batch::new());
+    batch.put(&spaces.main, "R00000003-c", "received");
+    engine.commit(batch, Durability::Buffered).unwrap();
+    rows.switch(generation, spaces, meta(9), Default::default()).unwrap();
+    assert!(has("R00000003-c"));
 }

@@ -1,6 +1,5 @@
 //! Followers that the log can't help any more, and installs that are cut short.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use esker_kv::{Batch, Durability};
@@ -100,8 +99,7 @@ fn an_engine_may_let_go_of_what_it_got_before_a_chunk() {
 fn a_renewed_view_never_shows_other_rows_than_its_pointer_says() {
     let rows = rows_with(&memory(), &["first"], 0);
     std::thread::scope(|scope| {
-        let commits =
-            scope.spawn(|| (1..2000).for_each(|index| rows.commit(BTreeMap::new(), meta(index)).unwrap()));
+        let commits = scope.spawn(|| (1..2000).for_each(|index| rows.commit(&[], meta(index)).unwrap()));
         while !commits.is_finished() {
             rows.renew().unwrap();
             let shown = rows.view();

@@ -160,7 +160,7 @@ pub(super) fn proposal(body: CommandBody) -> Proposal {
     Proposal { request: request(), deadline: deadline_in(20_000), body }
 }
 
-pub(super) fn key(name: impl Into<String>) -> ObjectKey {
+pub(super) fn key(name: impl AsRef<str>) -> ObjectKey {
     ObjectKey::parse(name).unwrap()
 }
 
