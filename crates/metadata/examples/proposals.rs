@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use esker_env::{Clock, OsDisk, OsRandom, Random, SystemClock};
-use esker_index::command::{CommandBody, NewData, PutObject};
+use esker_index::command::{CommandBody, NewData, PutObject, PutVersioning, RaiseLevel};
 use esker_index::outcome::Done;
 use esker_index::query::{Detail, GetVersion};
 use esker_kv::{EngineKind, Options};
@@ -17,8 +17,9 @@ use esker_metadata::{Components, MetadataHandle, MetadataNode, Settings};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, Proposal};
 use esker_rpc::testing::sample;
-use esker_types::{BucketId, GroupId, NodeId, ObjectKey, RequestId};
+use esker_types::{BucketId, FormatLevel, GroupId, NodeId, ObjectKey, RequestId, VersioningState};
 use esker_wal::{Wal, WalOptions};
+use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -99,6 +100,36 @@ async fn measure(load: &Load, kind: Kind, clients: usize, each: usize) -> Result
     Ok(())
 }
 
+/// The time that the applying thread takes for a PUT, which limits a bucket on any number of cores. The PUTs come in waves, so that
+/// little else competes for a processor while they are applied.
+async fn measure_apply(
+    load: &Load,
+    metrics: &PrometheusHandle,
+    order: &str,
+    stride: u64,
+) -> Result<(), Failure> {
+    const METRIC: &str = "esker_metadata_apply_duration_seconds";
+    const WAVES: u32 = 100;
+    const WAVE_PUTS: u32 = 256;
+    let total = |suffix: &str| {
+        let name = format!("{METRIC}_{suffix} ");
+        let value = metrics.render().lines().find_map(|line| line.strip_prefix(&name)?.parse::<f64>().ok());
+        value.ok_or("the metric is missing")
+    };
+    let (seconds, batches) = (total("sum")?, total("count")?);
+    let put = |number: u32| load.put(format!("{order}/{:016x}", stride.wrapping_mul(number.into())));
+    for wave in 0..WAVES {
+        futures::future::try_join_all((wave * WAVE_PUTS..(wave + 1) * WAVE_PUTS).map(put)).await?;
+    }
+    let puts = f64::from(WAVES * WAVE_PUTS);
+    println!(
+        "Apply and commit, {order} keys: {:.1} µs a PUT, {:.0} in a batch",
+        1e6 * (total("sum")? - seconds) / puts,
+        puts / (total("count")? - batches)
+    );
+    Ok(())
+}
+
 fn components(dir: &Path) -> Result<Components, Failure> {
     let disk: Arc<dyn esker_env::Disk> = Arc::new(OsDisk);
     let random: Arc<dyn Random> = Arc::new(OsRandom);
@@ -111,18 +142,23 @@ fn components(dir: &Path) -> Result<Components, Failure> {
 
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
+    let metrics = PrometheusBuilder::new().install_recorder()?;
     let base = std::env::args().nth(1).map_or_else(std::env::temp_dir, PathBuf::from);
     let dir = tempfile::tempdir_in(base)?;
     let settings = Settings::new(uuid::Uuid::from_u128(1), NodeId(1));
     let node = MetadataNode::start(components(dir.path())?, settings).await?;
     let mut load =
         Load { handle: node.handle().clone(), clock: Arc::new(SystemClock::new()), bucket: BucketId(0) };
+    load.propose(RaiseLevel { level: FormatLevel::NEWEST }.into()).await?;
     let create = sample::create_bucket("load").into();
     let Done::BucketCreating { bucket, .. } = load.propose(create).await? else {
         return Err("the bucket was not created".into());
     };
     load.propose(sample::open_bucket(bucket, "load").into()).await?;
+    load.propose(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into()).await?;
     load.bucket = bucket;
+    measure_apply(&load, &metrics, "ascending", 1).await?;
+    measure_apply(&load, &metrics, "random", 0x9e37_79b9_7f4a_7c15).await?;
     for (clients, each) in [(1, 500), (64, 150), (256, 50)] {
         measure(&load, Kind::Put, clients, each).await?;
         measure(&load, Kind::Get, clients, each).await?;
