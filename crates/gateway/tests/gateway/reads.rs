@@ -138,7 +138,7 @@ async fn a_reply_whose_blob_fails_half_way_is_cut_off_and_never_looks_complete()
     world.bucket("bucket", None).await;
     let size = (8 << 20) + 1000;
     world.put("/bucket/key", bytes(size)).send().await.expect(200);
-    for (which, after) in [(0, 1 << 20), (1, 0)] {
+    for (which, after) in [(0, 1 << 20), (1, 0), (0, 1)] {
         let (blob, _) = world.storage.blobs()[which];
         world.storage.rot(blob, after);
         let mut connection = world.connect().await;
