@@ -22,12 +22,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::net::TcpListener;
 
 const REQUESTS: u64 = 51;
-/// For each size: the most allocations and KiB of a PUT, and of a GET. They are up to a tenth above today's counts, and
+/// For each size: the most allocations and KiB of a PUT, and of a GET. They are about a tenth above today's counts, and
 /// more for large uploads, whose buffers depend on how the bytes arrive.
 const CEILINGS: [(usize, &str, [[f64; 2]; 2]); 3] = [
-    (4 << 10, "4 KiB", [[265.0, 95.0], [137.0, 37.0]]),
-    (64 << 10, "64 KiB", [[340.0, 300.0], [150.0, 42.0]]),
-    (1 << 20, "1 MiB", [[430.0, 2000.0], [158.0, 42.0]]),
+    (4 << 10, "4 KiB", [[172.0, 92.0], [45.0, 35.0]]),
+    (64 << 10, "64 KiB", [[228.0, 300.0], [57.0, 41.0]]),
+    (1 << 20, "1 MiB", [[290.0, 2000.0], [62.0, 41.0]]),
 ];
 
 /// The system's allocator, counting.
@@ -106,7 +106,8 @@ async fn rows() -> Result<Vec<Row>, Failure> {
         let calls: [(&str, &dyn Fn(u64) -> Call); 2] = [("PUT", &put), ("GET", &get)];
         for ((verb, call), ceilings) in calls.into_iter().zip(ceilings) {
             if verb == "GET" {
-                // Fast uploads are evicted from the page cache, and a read of the disk allocates more.
+                // A read of the disk allocates more, and only a large blob's second read fills the page cache.
+                counted(stack.s3(), call).await?;
                 counted(stack.s3(), call).await?;
             }
             let (esker, bare) = (counted(stack.s3(), call).await?, counted(address, call).await?);
