@@ -106,7 +106,7 @@ pub struct Feed<'a> {
 /// Does [`Md5::update`] for all of them, side by side where the processor can. Best with as many bytes each.
 pub fn update_all(feeds: &mut [Feed<'_>]) {
     #[cfg(target_arch = "x86_64")]
-    if feeds.len() > 1 && std::arch::is_x86_feature_detected!("avx2") {
+    if std::arch::is_x86_feature_detected!("avx2") {
         for feeds in feeds.chunks_mut(lanes::LANES) {
             update_lanes(feeds);
         }
@@ -117,7 +117,7 @@ pub fn update_all(feeds: &mut [Feed<'_>]) {
     }
 }
 
-/// At most as many feeds as there are lanes. As long as two of them have whole blocks they share the registers.
+/// At most as many feeds as there are lanes. As long as enough of them have whole blocks they share the registers.
 #[cfg(target_arch = "x86_64")]
 fn update_lanes(feeds: &mut [Feed<'_>]) {
     for Feed { md5, bytes } in &mut *feeds {
@@ -127,7 +127,7 @@ fn update_lanes(feeds: &mut [Feed<'_>]) {
         let blocks = |feed: &Feed<'_>| feed.bytes.len() / BLOCK_BYTES;
         let busy = feeds.iter().map(blocks).filter(|count| *count > 0);
         let Some(common) = busy.clone().min() else { break };
-        if busy.count() == 1 {
+        if busy.count() < *lanes::BODIES_MIN {
             break;
         }
         let mut states = [block::INITIAL; lanes::LANES];

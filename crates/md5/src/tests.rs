@@ -52,7 +52,7 @@ fn each_lane_of_avx2_agrees_with_a_body_alone() {
     let inputs = std::array::from_fn(|lane| bytes[lane * 99..][..192].as_chunks().0);
     let mut states = [block::INITIAL; lanes::LANES];
     // SAFETY: the processor has AVX2.
-    unsafe { lanes::compress_avx2(&mut states, inputs) };
+    unsafe { lanes::with_words(&mut states, |words| lanes::compress_avx2(words, &inputs)) };
     for (state, input) in states.into_iter().zip(inputs) {
         let mut alone = block::INITIAL;
         block::compress(&mut alone, input);
