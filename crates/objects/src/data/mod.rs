@@ -1,5 +1,6 @@
 //! Moving the bytes of objects: to storage nodes, and back.
 
+mod blocks;
 mod cipher;
 mod digesters;
 mod errors;

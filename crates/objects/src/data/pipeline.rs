@@ -1,28 +1,32 @@
-//! From raw bytes to checked ones: decoding and digests, beside the threads that serve requests.
+//! From raw bytes to checked ones: decoding, digests and encryption.
 //!
-//! MD5 takes some 2 ms for a mebibyte, and SHA-256 more without processor support: run between two awaits of
-//! a request, that would hold up every other request of the thread. So bytes are collected into batches for the
-//! blocking pool; while one batch is worked on, the next is collected, and a body that comes faster than it can
-//! be digested waits. A hand-over can cost 100 µs, so a small batch is worked on where it is. The MD5 of large batches
-//! is computed together with that of other bodies ([`Digesters`]).
+//! A CRC is computed on the request's own task, while the bytes are in the cache. SHA-256 or encryption would hold up the thread's
+//! other requests, so their batches go to the blocking pool unless they are small; while one is worked on, the next is collected.
+//! The MD5 is needed only at the end, so bytes are passed on before [`Digesters`] has seen them.
 
-use super::digesters::Digesters;
+use super::blocks::{BLOCK_BYTES, Blocks};
+use super::digesters::{Digesters, SharedMd5};
 use bytes::Bytes;
-use esker_env::spawn_blocking;
+use esker_env::{OneThread, spawn_blocking};
 use esker_s3::body::{BodyReader, BodySummary};
 use esker_s3::checksum::ChecksumState;
 use esker_s3::md5::Md5;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{Sealer, sealed_length};
 use esker_types::{Checksum, ChecksumAlgorithm};
+use futures::future::try_join;
 use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::Arc;
 
-/// Bytes that are collected before they are worked on.
+/// Bytes that are collected for the blocking pool.
 const BATCH_BYTES: usize = 512 << 10;
 /// Up to so many bytes a batch is worked on without a hand-over.
 const INLINE_BYTES_MAX: usize = 80 << 10;
+/// The MD5 of a body of up to so many bytes costs too little to be shared.
+const UNSHARED_BYTES_MAX: usize = 16 << 10;
+/// A short body in more pieces is packed too, since each piece ends a round of all MD5s.
+const UNPACKED_PIECES_MAX: usize = 16;
 
 /// Where raw bytes come from.
 pub trait Source: Send {
@@ -62,7 +66,7 @@ impl<S: Source> Source for Option<S> {
 
 /// What is done with the bytes, but for their MD5 and their encryption.
 pub trait Transform: Send + 'static {
-    /// Works on the next bytes and passes on what they hold.
+    /// Works on the next bytes and appends what they hold to `output`.
     fn work(&mut self, input: Bytes, output: &mut VecDeque<Bytes>) -> Result<(), S3Error>;
 
     /// Checks and summarizes all bytes that were passed on, given their MD5.
@@ -71,6 +75,11 @@ pub trait Transform: Send + 'static {
     /// How many bytes it will pass on, if the sender has stated that.
     fn stated_length(&self) -> Option<u64> {
         None
+    }
+
+    /// Whether its work takes about as long as copying the bytes, and so needs no other thread.
+    fn is_light(&self) -> bool {
+        false
     }
 }
 
@@ -88,6 +97,10 @@ impl Transform for BodyReader {
 
     fn stated_length(&self) -> Option<u64> {
         self.length()
+    }
+
+    fn is_light(&self) -> bool {
+        BodyReader::is_light(self)
     }
 }
 
@@ -115,12 +128,21 @@ impl Transform for CopyDigests {
     fn finish(self, md5: [u8; 16]) -> Result<BodySummary, S3Error> {
         Ok(BodySummary { size: self.size, md5, checksum: Some(self.checksum.finish()) })
     }
+
+    fn is_light(&self) -> bool {
+        self.checksum.algorithm().combines()
+    }
 }
 
-/// Bytes of a source, worked on by a stage. Holds at most two batches.
+/// Bytes of a source, worked on by a stage. Holds at most two batches, and the MD5's backlog.
 pub struct Pipeline<S, T> {
     source: S,
     digesters: Arc<Digesters>,
+    /// Of all that came out of the stage, unless `shared` is still at work.
+    md5: Md5,
+    shared: Option<SharedMd5>,
+    /// Whether the last batch was worked on.
+    has_ended: bool,
     /// `None` after an error, and once it is summarized.
     work: Option<Work<T>>,
     /// Collected, not worked on yet.
@@ -131,16 +153,16 @@ pub struct Pipeline<S, T> {
 
 struct Work<T> {
     stage: T,
-    /// Like the further checksums, of all that came out of the stage.
-    md5: Md5,
+    /// None for a short body in a few pieces.
+    blocks: Option<Blocks>,
     further: Vec<ChecksumState>,
-    /// What encrypts them in the end, until their last block was taken.
+    /// What encrypts the bytes in the end, until their last block was taken.
     sealer: Option<Sealer>,
 }
 
 #[derive(Default)]
 struct Batch {
-    pieces: Vec<Bytes>,
+    pieces: VecDeque<Bytes>,
     bytes: usize,
     /// Whether nothing follows it.
     last: bool,
@@ -148,9 +170,18 @@ struct Batch {
 
 impl<S: Source, T: Transform> Pipeline<S, T> {
     pub(crate) fn new(source: S, stage: T, digesters: &Arc<Digesters>) -> Pipeline<S, T> {
-        let work = Some(Work { stage, md5: Md5::default(), further: Vec::new(), sealer: None });
+        let work = Some(Work { stage, blocks: None, further: Vec::new(), sealer: None });
         let digesters = Arc::clone(digesters);
-        Pipeline { source, digesters, work, batch: Batch::default(), ready: VecDeque::new() }
+        Pipeline {
+            source,
+            digesters,
+            md5: Md5::default(),
+            shared: None,
+            has_ended: false,
+            work,
+            batch: Batch::default(),
+            ready: VecDeque::new(),
+        }
     }
 
     /// Computes checksums beside the stage's own. All three CRCs take 7 % of the time of an MD5.
@@ -188,28 +219,65 @@ impl<S: Source, T: Transform> Pipeline<S, T> {
     /// The next bytes, never none of them; `None` at the end, after which [`Pipeline::summary`] tells whether
     /// they may be used.
     pub async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
-        loop {
-            if let Some(piece) = self.ready.pop_front() {
-                return Ok(Some(piece));
-            }
-            if self.batch.pieces.is_empty() {
-                if self.batch.last {
-                    // A block is the last one only when nothing follows it.
-                    let sealer = self.work.as_mut().and_then(|work| work.sealer.take());
-                    return Ok(sealer.and_then(Sealer::finish));
-                }
-                collect(&mut self.source, &mut self.batch).await?;
-                continue;
-            }
-            let work = self.work.take().ok_or(ErrorCode::InternalError)?;
-            let last = self.batch.last;
-            let batch = std::mem::replace(&mut self.batch, Batch { last, ..Batch::default() });
-            // Whichever fails first ends it: a client whose chunk is wrong may wait for the reply before it sends more.
-            let done = work.on(batch, &self.digesters);
-            let ((work, ready), ()) = tokio::try_join!(done, collect(&mut self.source, &mut self.batch))?;
-            self.work = Some(work);
-            self.ready = ready;
+        let piece = self.next_undigested().await?;
+        if piece.is_none() {
+            self.digested().await?;
         }
+        Ok(piece)
+    }
+
+    /// Like [`next`](Self::next), but ends without waiting for the MD5. [`digested`](Self::digested) must follow.
+    pub(super) async fn next_undigested(&mut self) -> Result<Option<Bytes>, S3Error> {
+        while self.ready.is_empty() && !self.has_ended {
+            self.advance().await?;
+        }
+        // A block is the last one only when nothing follows it.
+        Ok(self.ready.pop_front().or_else(|| self.work.as_mut()?.sealer.take()?.finish()))
+    }
+
+    /// Whether all remaining bytes are here. They are then about one batch at most.
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    /// Waits for the MD5, once all bytes were taken.
+    pub(super) async fn digested(&mut self) -> Result<(), S3Error> {
+        if let Some(shared) = &self.shared {
+            self.md5 = shared.finish().await?;
+            self.shared = None;
+        }
+        Ok(())
+    }
+
+    /// Works on the next batch.
+    async fn advance(&mut self) -> Result<(), S3Error> {
+        let is_light = self.work.as_ref().is_some_and(|work| work.sealer.is_none() && work.stage.is_light());
+        collect(&mut self.source, &mut self.batch, if is_light { BLOCK_BYTES } else { BATCH_BYTES }).await?;
+        let (last, bytes) = (self.batch.last, self.batch.bytes);
+        // The emptied queue is used again.
+        let pieces = std::mem::take(&mut self.ready);
+        let batch = std::mem::replace(&mut self.batch, Batch { pieces, bytes: 0, last });
+        let mut work = self.work.take().ok_or(ErrorCode::InternalError)?;
+        let output;
+        if is_light || bytes <= INLINE_BYTES_MAX {
+            output = work.on(batch)?;
+        } else {
+            // Whichever fails first ends it: a client whose chunk is wrong may wait for the reply before it sends more.
+            let next = collect(&mut self.source, &mut self.batch, BATCH_BYTES);
+            ((work, output), ()) = try_join(Box::pin(work.on_blocking_pool(batch)), next).await?;
+        }
+        if last && self.shared.is_none() && bytes <= unshared_bytes_max() {
+            output.plain.iter().for_each(|piece| self.md5.update(piece));
+        } else {
+            let shared = self.shared.get_or_insert_with(|| self.digesters.begin());
+            shared.update(&output.plain).await?;
+            if last {
+                shared.complete();
+            }
+        }
+        (self.work, self.has_ended) = (Some(work), last);
+        self.ready = output.sealed.unwrap_or(output.plain);
+        Ok(())
     }
 
     /// What the bytes amount to, once all of them were taken.
@@ -217,19 +285,23 @@ impl<S: Source, T: Transform> Pipeline<S, T> {
     /// # Errors
     /// They are not what the transform expected.
     pub fn summary(&mut self) -> Result<BodySummary, S3Error> {
-        debug_assert!(self.batch.last && self.ready.is_empty(), "finished before its end");
-        let Work { stage, md5, .. } = self.work.take().ok_or(ErrorCode::InternalError)?;
-        stage.finish(md5.finish())
+        assert!(self.has_ended && self.ready.is_empty() && self.shared.is_none(), "finished before its end");
+        self.work.take().ok_or(ErrorCode::InternalError)?.stage.finish(self.md5.clone().finish())
     }
 }
 
-/// Reads until the batch is full or the source at its end.
-async fn collect(source: &mut impl Source, batch: &mut Batch) -> Result<(), S3Error> {
-    while batch.bytes < BATCH_BYTES && !batch.last {
+/// Without lanes, sharing would only make short bodies wait for each other. A simulation must not depend on the processor.
+fn unshared_bytes_max() -> usize {
+    if cfg!(target_arch = "x86_64") || OneThread::is_here() { UNSHARED_BYTES_MAX } else { INLINE_BYTES_MAX }
+}
+
+/// Reads until the batch has so many bytes, or the source ends.
+async fn collect(source: &mut impl Source, batch: &mut Batch, bytes: usize) -> Result<(), S3Error> {
+    while batch.bytes < bytes && !batch.last {
         match source.next().await? {
             Some(piece) => {
                 batch.bytes += piece.len();
-                batch.pieces.push(piece);
+                batch.pieces.push_back(piece);
             }
             None => batch.last = true,
         }
@@ -237,26 +309,15 @@ async fn collect(source: &mut impl Source, batch: &mut Batch) -> Result<(), S3Er
     Ok(())
 }
 
+/// What a batch holds.
+struct Output {
+    plain: VecDeque<Bytes>,
+    sealed: Option<VecDeque<Bytes>>,
+}
+
 impl<T: Transform> Work<T> {
-    async fn on(
-        mut self,
-        batch: Batch,
-        digesters: &Arc<Digesters>,
-    ) -> Result<(Self, VecDeque<Bytes>), S3Error> {
-        if batch.bytes <= INLINE_BYTES_MAX {
-            let ready = self.check(batch)?;
-            ready.iter().for_each(|piece| self.md5.update(piece));
-            let ready = self.seal(ready);
-            return Ok((self, ready));
-        }
-        let digesters = Arc::clone(digesters);
-        let run = move || {
-            let ready = self.check(batch)?;
-            self.md5 = digesters.update(self.md5, ready.clone()).ok_or(ErrorCode::InternalError)?;
-            let ready = self.seal(ready);
-            Ok((self, ready))
-        };
-        match spawn_blocking(run).await {
+    async fn on_blocking_pool(mut self, batch: Batch) -> Result<(Self, Output), S3Error> {
+        match spawn_blocking(move || self.on(batch).map(|output| (self, output))).await {
             Ok(done) => done,
             // The process is ending, and another gateway can take the request.
             Err(error) if error.is_cancelled() => Err(ErrorCode::ServiceUnavailable.into()),
@@ -264,30 +325,40 @@ impl<T: Transform> Work<T> {
         }
     }
 
-    fn check(&mut self, batch: Batch) -> Result<VecDeque<Bytes>, S3Error> {
-        let mut ready = VecDeque::with_capacity(batch.pieces.len());
-        for piece in batch.pieces {
-            self.stage.work(piece, &mut ready)?;
+    fn on(&mut self, batch: Batch) -> Result<Output, S3Error> {
+        // Each step takes its input from the front of the queue, and appends its output.
+        let mut plain = batch.pieces;
+        for _ in 0..plain.len() {
+            self.stage.work(plain.pop_front().unwrap_or_default(), &mut plain)?;
         }
         for checksum in &mut self.further {
-            ready.iter().for_each(|piece| checksum.update(piece));
+            plain.iter().for_each(|piece| checksum.update(piece));
         }
-        Ok(ready)
-    }
-
-    fn seal(&mut self, plain: VecDeque<Bytes>) -> VecDeque<Bytes> {
-        let Some(sealer) = &mut self.sealer else { return plain };
-        let mut sealed = VecDeque::with_capacity(plain.len());
-        for piece in plain {
-            sealer.seal(&piece, |ready| sealed.push_back(ready));
+        if batch.bytes >= BLOCK_BYTES || plain.len() > UNPACKED_PIECES_MAX {
+            self.blocks.get_or_insert_default();
         }
-        sealed
+        if let Some(blocks) = &mut self.blocks {
+            for _ in 0..plain.len() {
+                blocks.push(&plain.pop_front().unwrap_or_default(), &mut plain);
+            }
+            if batch.last {
+                plain.extend(blocks.take());
+            }
+        }
+        let sealed = self.sealer.as_mut().map(|sealer| {
+            let mut sealed = VecDeque::with_capacity(plain.len());
+            plain.iter().for_each(|piece| sealer.seal(piece, |ready| sealed.push_back(ready)));
+            sealed
+        });
+        Ok(Output { plain, sealed })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const LIGHT_AND_HEAVY: [ChecksumAlgorithm; 2] = [ChecksumAlgorithm::Crc32, ChecksumAlgorithm::Sha256];
 
     struct Scripted(VecDeque<Result<Bytes, S3Error>>);
 
@@ -304,10 +375,11 @@ mod tests {
     #[tokio::test]
     async fn every_byte_is_digested_once_and_in_order_whatever_the_batches() {
         let sizes = [(0, 0), (1, 10), (3, INLINE_BYTES_MAX), (9, BATCH_BYTES / 2 - 1), (5, BATCH_BYTES)];
-        for (count, length) in sizes {
+        let cases = sizes.into_iter().chain([(2, UNSHARED_BYTES_MAX), (1, BLOCK_BYTES + 1), (77, 9999)]);
+        for ((count, length), algorithm) in cases.flat_map(|size| LIGHT_AND_HEAVY.map(|it| (size, it))) {
             let script = pieces(count, length);
             let expected: Vec<u8> = script.iter().flatten().flatten().copied().collect();
-            let digests = CopyDigests::new(ChecksumAlgorithm::Crc32);
+            let digests = CopyDigests::new(algorithm);
             let mut pipeline = Pipeline::new(Scripted(script), digests, &Arc::default());
             let mut passed = Vec::new();
             while let Some(piece) = pipeline.next().await.expect("no error") {
@@ -318,8 +390,15 @@ mod tests {
             let BodySummary { size, md5, checksum } = pipeline.summary().expect("ended");
             assert_eq!(size, expected.len() as u64);
             assert_eq!(md5, Md5::of(&expected));
-            assert_eq!(checksum, Some(ChecksumState::of(ChecksumAlgorithm::Crc32, &expected)));
+            assert_eq!(checksum, Some(ChecksumState::of(algorithm, &expected)));
         }
+    }
+
+    #[tokio::test]
+    async fn many_tiny_pieces_come_out_as_one() {
+        let copied = CopyDigests::new(ChecksumAlgorithm::Crc32);
+        let mut pipeline = Pipeline::new(Scripted(pieces(200, 100)), copied, &Arc::default());
+        assert_eq!(pipeline.next().await.unwrap().unwrap().len(), 20_000);
     }
 
     #[test]
@@ -327,10 +406,11 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         let ended = runtime.handle().clone();
         drop(runtime);
-        let copied = CopyDigests::new(ChecksumAlgorithm::Crc32);
-        let mut pipeline = Pipeline::new(Scripted(pieces(1, BATCH_BYTES)), copied, &Arc::default());
-        let written = ended.block_on(pipeline.next()).expect_err("nothing digests it");
-        assert_eq!(written.code, ErrorCode::ServiceUnavailable);
+        for copied in LIGHT_AND_HEAVY.map(CopyDigests::new) {
+            let mut pipeline = Pipeline::new(Scripted(pieces(1, BATCH_BYTES)), copied, &Arc::default());
+            let written = ended.block_on(pipeline.next()).expect_err("nothing digests it");
+            assert_eq!(written.code, ErrorCode::ServiceUnavailable);
+        }
 
         let read = ended.block_on(ended.spawn_blocking(|| ())).expect_err("nothing reads");
         assert_eq!(crate::data::errors::read_error(&read.into()).code, ErrorCode::ServiceUnavailable);

@@ -4,6 +4,7 @@
 //! then not committed, for whatever reason, is given up explicitly by [`Pending`].
 
 use super::DataStore;
+use super::blocks::BLOCK_BYTES;
 use super::errors::write_error;
 use super::pipeline::{Pipeline, Source, Transform};
 use crate::metadata::{Pending, UploadStripes};
@@ -19,8 +20,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tracing::Instrument as _;
 
-/// Largest piece that is handed to a storage node, in bytes.
-const PIECE_BYTES_MAX: usize = 256 << 10;
 /// Pieces that wait for a storage node to take them.
 const PIECES_WAITING: usize = 2;
 /// Blobs of one upload that are being stored at a time: one takes bytes while the one before it is synced.
@@ -47,8 +46,8 @@ pub(crate) struct StoreTarget {
 /// Stores all bytes of a pipeline. Whether they may be committed, and how many they were before they were encrypted, is for the
 /// pipeline's end to say.
 ///
-/// Memory is bounded by the pieces in flight, about 3 MiB, and bytes are taken only as fast as they are digested
-/// and stored. Blobs that are coded also take memory from the blob store's pool.
+/// Memory is bounded by the pieces in flight, about 3 MiB, and the MD5's backlog. Bytes are taken only as fast as they are
+/// digested and stored. Blobs that are coded also take memory from the blob store's pool.
 pub(crate) async fn store<S: Source, T: Transform>(
     data: &DataStore,
     target: StoreTarget,
@@ -71,16 +70,59 @@ async fn store_pieces<S: Source, T: Transform>(
     while let Some(piece) = pieces.next().await? {
         observer::moved(piece.len());
         if small.len() + piece.len() > inline_bytes_max {
-            let writer = BlobWriter::new(data, target.group, expected);
-            let stripes = Arc::clone(&writer.pending.stripes);
-            // Staging runs beside the body, which may be silent for longer than a stripe may wait.
-            let staging = stripes.keep_staging(data.stage_after).map_err(refusal::s3_error);
-            let (pending, ()) = tokio::try_join!(writer.write_all([small.freeze(), piece], pieces), staging)?;
+            let id = DataId::new(data.clock.now().millis(), target.group, data.random.u64());
+            let pending = Pending::new(Arc::clone(&data.metadata), Arc::clone(&data.storage), id);
+            let first = [small.freeze(), piece];
+            let pending = if pieces.has_ended() {
+                write_short(data, pending, first, pieces).await?
+            } else {
+                // In a box, so that it does not enlarge the requests of small objects.
+                Box::pin(write_long(data, pending, expected, first, pieces)).await?
+            };
+            pieces.digested().await?;
             return Ok(Stored::Blobs(pending));
         }
         small.extend_from_slice(&piece);
     }
     Ok(if small.is_empty() { Stored::Empty } else { Stored::Inline(small.freeze()) })
+}
+
+/// Stores a body that is in memory as one blob, on the request's own task.
+async fn write_short<S: Source, T: Transform>(
+    data: &DataStore,
+    mut pending: Pending,
+    first: [Bytes; 2],
+    rest: &mut Pipeline<S, T>,
+) -> Result<Pending, S3Error> {
+    let mut pieces: Vec<_> = first.into_iter().filter(|piece| !piece.is_empty()).collect();
+    while let Some(piece) = rest.next_undigested().await? {
+        observer::moved(piece.len());
+        pieces.push(piece);
+    }
+    pending.length = pieces.iter().map(|piece| piece.len() as u64).sum();
+    let (id, length) = (BlobId { data: pending.data, chunk: 0 }, Some(pending.length));
+    let hint = PutHint { length, ..PutHint::default() };
+    let stored = data.storage.put(id, hint, futures::stream::iter(pieces).map(Ok).boxed()).await;
+    let stored = stored.and_then(|stored| accept(&pending.stripes, id, stored, length));
+    pending.late.extend(stored.map_err(|error| write_error(&error))?.late);
+    pending.stripes.complete();
+    Ok(pending)
+}
+
+/// Stores a body that is still arriving.
+async fn write_long<S: Source, T: Transform>(
+    data: &DataStore,
+    pending: Pending,
+    expected: Option<u64>,
+    first: [Bytes; 2],
+    rest: &mut Pipeline<S, T>,
+) -> Result<Pending, S3Error> {
+    let (storage, stripes) = (Arc::clone(&data.storage), Arc::clone(&pending.stripes));
+    let (puts, patience) = (JoinSet::new(), Patience::default());
+    let writer = BlobWriter { storage, puts, pending, current: None, expected, patience };
+    // Staging runs beside the body, which may be silent for longer than a stripe may wait.
+    let staging = stripes.keep_staging(data.stage_after).map_err(refusal::s3_error);
+    Ok(tokio::try_join!(writer.write_all(first, rest), staging)?.0)
 }
 
 /// What a blob's sender says to the storage node. A channel that closes without `End` means that the sender is
@@ -104,18 +146,6 @@ struct BlobWriter {
 }
 
 impl BlobWriter {
-    fn new(data: &DataStore, group: GroupId, expected: Option<u64>) -> BlobWriter {
-        let id = DataId::new(data.clock.now().millis(), group, data.random.u64());
-        BlobWriter {
-            storage: Arc::clone(&data.storage),
-            puts: JoinSet::new(),
-            pending: Pending::new(Arc::clone(&data.metadata), Arc::clone(&data.storage), id),
-            current: None,
-            expected,
-            patience: Patience::default(),
-        }
-    }
-
     /// Stores a body whose `first` bytes were taken from the pipeline already.
     async fn write_all<S: Source, T: Transform>(
         mut self,
@@ -125,7 +155,7 @@ impl BlobWriter {
         for piece in first {
             self.write(piece).await?;
         }
-        while let Some(piece) = rest.next().await? {
+        while let Some(piece) = rest.next_undigested().await? {
             observer::moved(piece.len());
             self.write(piece).await?;
         }
@@ -138,7 +168,7 @@ impl BlobWriter {
                 Some(current) => current,
                 None => (self.begin_blob().await?, CHUNK_BYTES),
             };
-            let take = bytes.len().min(PIECE_BYTES_MAX).min(usize::try_from(room).unwrap_or(usize::MAX));
+            let take = bytes.len().min(BLOCK_BYTES).min(usize::try_from(room).unwrap_or(usize::MAX));
             let piece = bytes.split_to(take);
             // Before the piece leaves, so that a discard covers it.
             self.pending.length += take as u64;
@@ -220,7 +250,7 @@ impl BlobWriter {
     }
 }
 
-/// Stores one blob and checks that all of it was taken. Its stripe, if it has one, goes to `stripes`.
+/// Stores one blob as its pieces arrive.
 async fn put_blob(
     storage: &dyn BlobStore,
     stripes: &UploadStripes,
@@ -228,7 +258,7 @@ async fn put_blob(
     hint: PutHint,
     receiver: mpsc::Receiver<Message>,
 ) -> Result<StoredBlob, StorageError> {
-    let (count, counted) = oneshot::channel();
+    let (count, mut counted) = oneshot::channel();
     let body = futures::stream::unfold(Some((receiver, count, 0)), |state| async move {
         let (mut receiver, count, sent) = state?;
         match receiver.recv().await {
@@ -244,13 +274,22 @@ async fn put_blob(
             None => Some((Err(BodyAborted), None)),
         }
     });
-    let mut stored = storage.put(id, hint, body.boxed()).await?;
-    // Before the next await, where this task may be cancelled.
+    let stored = storage.put(id, hint, body.boxed()).await?;
+    accept(stripes, id, stored, counted.try_recv().ok())
+}
+
+/// Checks that all bytes that were `sent` are stored. The blob's stripe, if it has one, goes to `stripes` in any case.
+fn accept(
+    stripes: &UploadStripes,
+    id: BlobId,
+    mut stored: StoredBlob,
+    sent: Option<u64>,
+) -> Result<StoredBlob, StorageError> {
     if let Some(stripe) = stored.stripe.take() {
         stripes.add(id.chunk, stripe);
     }
-    match counted.await {
-        Ok(sent) if sent == stored.length => Ok(stored),
-        sent => Err(StorageError::Failed(format!("{} bytes were stored of {sent:?}", stored.length))),
+    if sent != Some(stored.length) {
+        return Err(StorageError::Failed(format!("{} bytes were stored of {sent:?}", stored.length)));
     }
+    Ok(stored)
 }
