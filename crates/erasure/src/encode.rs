@@ -1,17 +1,18 @@
 //! From a blob to its shards, which are decoded once before anything relies on them.
 
-use crate::{Digest, Layout, Stripe, Trailer};
+use crate::stripe::Digester;
+use crate::{Coder, Digest, Layout, MAX_SHARDS, Stripe, Trailer};
 use esker_types::BlobId;
 
-/// The check decodes this much of each shard at a time, so that it needs no second buffer for the blob.
-const CHECK_BYTES: usize = 32 << 10;
+/// So much of each shard is worked on at a time, so that only the first pass reads it from memory.
+const BLOCK_BYTES: usize = 16 << 10;
 
-/// Fresh parity did not decode to the data: memory or processor are faulty, or the coder is. Store none of the shards.
+/// Memory or processor are faulty, or the coder is. Store none of the shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("newly computed parity does not decode to its data; check this machine's memory")]
 pub struct CheckFailed;
 
-/// A blob that was coded. Shard n is [`Layout::payload`]`(n)` of the buffer, followed by `trailers[n]`.
+/// A blob that was coded. Shard n is its payload, followed by `trailers[n]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Encoded {
     /// What to record about it.
@@ -20,124 +21,197 @@ pub struct Encoded {
     pub trailers: Vec<Vec<u8>>,
 }
 
-/// Codes the blob at the start of `buffer`, and leaves the payloads of all shards there. The bytes after the blob are
-/// overwritten up to [`Layout::buffer_length`], so a buffer can be reused without clearing it.
+/// Codes a blob that arrives in pieces, wherever the caller keeps them.
+///
+/// Each data shard is digested twice: before anything else reads it, and after everything has. If the two agree, the blob's digest,
+/// the parity and its check all saw the same bytes. Parity is digested before its check, so a byte of it that changes fails one or
+/// the other.
+pub struct Encoder {
+    layout: Layout,
+    /// Bytes of the blob that were absorbed.
+    absorbed: usize,
+    /// Bytes of each payload that were coded.
+    coded: usize,
+    blob: Digester,
+    /// Of the data shards, as they were absorbed.
+    arrived: Vec<Digester>,
+    /// Of all shards, as they were coded.
+    payloads: Vec<Digester>,
+    scratch: Vec<u8>,
+    parity_decodes: bool,
+}
+
+impl Encoder {
+    /// An encoder that has seen nothing yet.
+    pub fn new(layout: Layout) -> Encoder {
+        let coder = layout.coder();
+        let digesters = |count| (0..count).map(|_| Digester::default()).collect();
+        Encoder {
+            layout,
+            absorbed: 0,
+            coded: 0,
+            blob: Digester::default(),
+            arrived: digesters(coder.data()),
+            payloads: digesters(coder.width()),
+            scratch: vec![0; coder.data().min(coder.parity()) * BLOCK_BYTES.min(layout.payload_length())],
+            parity_decodes: true,
+        }
+    }
+
+    /// Digests the blob's next bytes.
+    ///
+    /// # Panics
+    /// If they exceed its length.
+    pub fn absorb(&mut self, mut bytes: &[u8]) {
+        assert!(bytes.len() <= self.layout.length() - self.absorbed, "the blob exceeds its layout");
+        while !bytes.is_empty() {
+            let shard = self.absorbed / self.layout.payload_length();
+            let room = self.layout.payload(shard).end - self.absorbed;
+            let (block, rest) = bytes.split_at(bytes.len().min(room).min(BLOCK_BYTES));
+            self.arrived[shard].update(block);
+            self.blob.update(block);
+            self.absorbed += block.len();
+            bytes = rest;
+        }
+    }
+
+    /// The digest of the bytes that were absorbed so far.
+    pub fn digest(&self) -> Digest {
+        self.blob.digest()
+    }
+
+    /// Fills `parity` with the next bytes of all parity shards, from the same range of all data shards. The blob's bytes in that
+    /// range must be [absorbed](Self::absorb) already, and those beyond its end must be zeros.
+    ///
+    /// # Panics
+    /// Unless there are k and m slices of one length.
+    pub fn code(&mut self, data: &[&[u8]], parity: &mut [&mut [u8]]) {
+        let (coder, length) = (self.layout.coder(), data[0].len());
+        assert_eq!((data.len(), parity.len()), (coder.data(), coder.parity()), "the slices of another code");
+        for start in (0..length).step_by(BLOCK_BYTES) {
+            let range = start..length.min(start + BLOCK_BYTES);
+            let mut shards = Vec::with_capacity(coder.width());
+            shards.extend(data.iter().map(|bytes| &bytes[range.clone()]).enumerate());
+            let blocks = parity.iter_mut().map(|bytes| &mut bytes[range.clone()]);
+            let mut wanted: Vec<_> = (coder.data()..).zip(blocks).collect();
+            coder.reconstruct(&shards, &mut wanted).expect("all data shards are there");
+            shards.extend(wanted.iter().map(|(number, bytes)| (*number, &**bytes)));
+            self.check(&shards);
+        }
+    }
+
+    /// Digests and checks one block of all shards.
+    fn check(&mut self, shards: &[(usize, &[u8])]) {
+        let coder = self.layout.coder();
+        let (data, parity) = shards.split_at(coder.data());
+        parity.iter().for_each(|(number, bytes)| self.payloads[*number].update(bytes));
+        self.parity_decodes &= decodes(coder, shards, &mut self.scratch);
+        data.iter().for_each(|(number, bytes)| self.payloads[*number].update(bytes));
+        self.coded += data[0].1.len();
+    }
+
+    /// The trailers, if all checks have passed.
+    ///
+    /// # Panics
+    /// Unless the whole blob was absorbed and coded.
+    pub fn finish(&self, blob: BlobId) -> Result<Encoded, CheckFailed> {
+        let layout = self.layout;
+        assert_eq!(
+            (self.absorbed, self.coded),
+            (layout.length(), layout.payload_length()),
+            "bytes are missing"
+        );
+        let payloads: Vec<_> = self.payloads.iter().map(Digester::digest).collect();
+        let is_unchanged = self.arrived.iter().cloned().enumerate().all(|(number, mut arrived)| {
+            let padding = layout.payload(number).end.saturating_sub(layout.length());
+            arrived.update(&[0; MAX_SHARDS][..padding.min(layout.payload_length())]);
+            arrived.digest() == payloads[number]
+        });
+        if !(self.parity_decodes && is_unchanged) {
+            return Err(CheckFailed);
+        }
+        let stripe = Stripe { blob, layout, digest: self.digest() };
+        let trailer = |number| Trailer { stripe, number, payloads: payloads.clone() }.encode();
+        Ok(Encoded { stripe, trailers: (0..layout.coder().width()).map(trailer).collect() })
+    }
+}
+
+/// Decodes data shards from parity in their place. Every parity shard takes part, which needs several rounds if m > k.
+fn decodes(coder: Coder, shards: &[(usize, &[u8])], scratch: &mut [u8]) -> bool {
+    let (data, parity) = shards.split_at(coder.data());
+    parity.chunks(coder.data()).all(|parity| {
+        let (dropped, kept) = data.split_at(parity.len());
+        let mut decoded: Vec<_> =
+            scratch.chunks_mut(data[0].1.len()).take(dropped.len()).enumerate().collect();
+        coder.reconstruct(&[kept, parity].concat(), &mut decoded).expect("k shards are left");
+        decoded.iter().zip(dropped).all(|((_, decoded), (_, original))| decoded == original)
+    })
+}
+
+/// Codes the blob at the start of `buffer`, and leaves the [payloads](Layout::payload) of all shards there. The bytes after the blob
+/// are overwritten up to [`Layout::buffer_length`], so a buffer can be reused without clearing it.
 ///
 /// The stripe's digest is that of the bytes that were coded. A caller that already knows the blob's digest must compare
-/// the two (erasure 10): nothing else exposes a blob that was damaged before its parity was computed.
+/// the two (erasure 10): nothing else exposes a blob that was damaged before this call.
 ///
 /// # Panics
 /// If the buffer is shorter than that.
 pub fn encode(blob: BlobId, layout: Layout, buffer: &mut [u8]) -> Result<Encoded, CheckFailed> {
-    encode_with(compute_parity, blob, layout, buffer)
-}
-
-/// [`compute_parity`], which tests wrap to simulate faulty memory.
-pub(crate) type ParityStep = fn(Layout, &mut [u8]);
-
-pub(crate) fn encode_with(
-    parity_step: ParityStep,
-    blob: BlobId,
-    layout: Layout,
-    buffer: &mut [u8],
-) -> Result<Encoded, CheckFailed> {
-    let buffer = &mut buffer[..layout.buffer_length()];
-    parity_step(layout, buffer);
-
-    // All digests are taken between parity and check. A byte that changes before them then fails the check, and one that
-    // changes after them fails its digest. An earlier digest could describe a blob that the shards don't decode to.
-    let stripe = Stripe { blob, layout, digest: Digest::of(&buffer[..layout.length()]) };
-    let payloads: Vec<_> = buffer.chunks(layout.payload_length()).map(Digest::of).collect();
-    check(layout, buffer)?;
-    let trailer = |number| Trailer { stripe, number, payloads: payloads.clone() }.encode();
-    Ok(Encoded { stripe, trailers: (0..layout.coder().width()).map(trailer).collect() })
-}
-
-/// Pads the blob and appends its parity.
-pub(crate) fn compute_parity(layout: Layout, buffer: &mut [u8]) {
-    let (coder, payload_length) = (layout.coder(), layout.payload_length());
-    let (data, parity) = buffer.split_at_mut(coder.data() * payload_length);
+    let (mut encoder, length) = (Encoder::new(layout), layout.payload_length());
+    let (data, parity) = buffer[..layout.buffer_length()].split_at_mut(layout.coder().data() * length);
+    encoder.absorb(&data[..layout.length()]);
     data[layout.length()..].fill(0);
-    let sources: Vec<_> = data.chunks(payload_length).enumerate().collect();
-    let mut wanted: Vec<_> = (coder.data()..).zip(parity.chunks_mut(payload_length)).collect();
-    coder.reconstruct(&sources, &mut wanted).expect("all data shards are there");
-}
-
-/// Decodes data shards from parity in their place. Every parity shard takes part, which needs several rounds if m > k.
-fn check(layout: Layout, buffer: &[u8]) -> Result<(), CheckFailed> {
-    let (coder, payload_length) = (layout.coder(), layout.payload_length());
-    let mut scratch = vec![0; coder.data().min(coder.parity()) * CHECK_BYTES.min(payload_length)];
-    for start in (0..payload_length).step_by(CHECK_BYTES) {
-        let length = CHECK_BYTES.min(payload_length - start);
-        let shards: Vec<_> =
-            buffer.chunks(payload_length).map(|payload| &payload[start..][..length]).enumerate().collect();
-        let (data, parity) = shards.split_at(coder.data());
-        for parity in parity.chunks(coder.data()) {
-            let (dropped, kept) = data.split_at(parity.len());
-            let mut decoded: Vec<_> = scratch.chunks_mut(length).take(dropped.len()).enumerate().collect();
-            coder.reconstruct(&[kept, parity].concat(), &mut decoded).expect("k shards are left");
-            if decoded.iter().zip(dropped).any(|((_, decoded), (_, original))| decoded != original) {
-                return Err(CheckFailed);
-            }
-        }
-    }
-    Ok(())
+    encoder
+        .code(&data.chunks(length).collect::<Vec<_>>(), &mut parity.chunks_mut(length).collect::<Vec<_>>());
+    encoder.finish(blob)
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::Coder;
     use esker_types::DataId;
 
-    pub(crate) fn flip_before_parity(layout: Layout, buffer: &mut [u8]) {
-        buffer[0] ^= 1;
-        compute_parity(layout, buffer);
-    }
-
-    pub(crate) fn flip_in_parity(layout: Layout, buffer: &mut [u8]) {
-        compute_parity(layout, buffer);
-        buffer[layout.buffer_length() - 1] ^= 1;
-    }
-
-    fn flip_in_data_after_parity(layout: Layout, buffer: &mut [u8]) {
-        compute_parity(layout, buffer);
-        buffer[0] ^= 1;
-    }
-
-    /// Codes `hello` at 2+1, and returns the buffer as well.
-    pub(crate) fn encode_hello(parity_step: ParityStep) -> Result<(Encoded, Vec<u8>), CheckFailed> {
+    /// A coded blob, and its buffer.
+    pub(crate) fn sample(data: usize, parity: usize, length: usize) -> (Encoded, Vec<u8>) {
         let blob = BlobId { data: DataId::from_bytes([1; 16]), chunk: 0 };
-        let layout = Layout::new(Coder::new(2, 1).unwrap(), 5).unwrap();
-        let mut buffer = b"hello".to_vec();
-        buffer.resize(layout.buffer_length(), 0);
-        Ok((encode_with(parity_step, blob, layout, &mut buffer)?, buffer))
+        let layout = Layout::new(Coder::new(data, parity).unwrap(), length as u64).unwrap();
+        let mut buffer: Vec<u8> = (0..251).cycle().take(layout.buffer_length()).collect();
+        (encode(blob, layout, &mut buffer).unwrap(), buffer)
     }
 
     #[test]
-    fn a_bit_flip_after_parity_fails_the_encoding() {
-        assert_eq!(encode_hello(flip_in_parity), Err(CheckFailed));
-        assert_eq!(encode_hello(flip_in_data_after_parity), Err(CheckFailed));
-    }
-
-    #[test]
-    fn a_bit_flip_before_parity_shows_in_the_digest() {
-        let (encoded, _) = encode_hello(flip_before_parity).unwrap();
-        assert_eq!(encoded.stripe.digest, Digest::of(b"iello"));
+    fn a_bit_that_flips_between_arrival_and_parity_fails_the_encoding() {
+        let (Encoded { stripe, .. }, _) = sample(2, 1, 5);
+        // The last byte is padding.
+        for (coded, passes) in
+            [(b"hello\0", true), (b"iello\0", false), (b"helln\0", false), (b"hello\x01", false)]
+        {
+            let mut encoder = Encoder::new(stripe.layout);
+            encoder.absorb(b"hello");
+            encoder.code(&[&coded[..3], &coded[3..]], &mut [&mut [0; 3]]);
+            assert_eq!(encoder.finish(stripe.blob).is_ok(), passes);
+        }
     }
 
     #[test]
     fn the_check_notices_one_wrong_bit_in_any_shard() {
-        let blob = BlobId { data: DataId::from_bytes([1; 16]), chunk: 0 };
         for (data, parity) in [(1, 2), (2, 1), (2, 5), (4, 2), (9, 3)] {
-            let length = data * (CHECK_BYTES + 70);
-            let layout = Layout::new(Coder::new(data, parity).unwrap(), length as u64).unwrap();
-            let mut buffer: Vec<u8> = (0..251).cycle().take(layout.buffer_length()).collect();
-            encode(blob, layout, &mut buffer).unwrap();
+            let (encoded, mut buffer) = sample(data, parity, data * (BLOCK_BYTES + 70));
+            let Stripe { blob, layout, .. } = encoded.stripe;
+            let check = |buffer: &[u8]| {
+                let mut encoder = Encoder::new(layout);
+                encoder.absorb(&buffer[..layout.length()]);
+                for block in [0..BLOCK_BYTES, BLOCK_BYTES..layout.payload_length()] {
+                    let shards = buffer.chunks(layout.payload_length()).map(|shard| &shard[block.clone()]);
+                    encoder.check(&shards.enumerate().collect::<Vec<_>>());
+                }
+                encoder.finish(blob)
+            };
+            assert_eq!(check(&buffer), Ok(encoded));
             for payload in (0..data + parity).map(|number| layout.payload(number)) {
-                for at in [payload.start, payload.start + CHECK_BYTES, payload.end - 1] {
+                for at in [payload.start, payload.start + BLOCK_BYTES, payload.end - 1] {
                     buffer[at] ^= 1;
-                    assert_eq!(check(layout, &buffer), Err(CheckFailed), "{data}+{parity} at {at}");
+                    assert_eq!(check(&buffer), Err(CheckFailed), "{data}+{parity} at {at}");
                     buffer[at] ^= 1;
                 }
             }

@@ -1,7 +1,7 @@
 //! From whole shards, some of which may be wrong, back to the blob and all of its shards.
 
-use crate::encode::{ParityStep, compute_parity, encode_with};
-use crate::{CheckFailed, Digest, Encoded, Stripe, TooFewShards, Trailer};
+use crate::{CheckFailed, Digest, Encoded, Layout, Stripe, TooFewShards, Trailer, encode};
+use esker_types::BlobId;
 
 /// Why shards did not give their blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,7 +26,7 @@ pub struct Joined {
     pub wrong: Vec<usize>,
 }
 
-/// Recovers the blob of `stripe`, verifies its digest, and leaves `buffer` as [`encode`](crate::encode()) does.
+/// Recovers the blob of `stripe`, verifies its digest, and leaves `buffer` as [`encode()`] does.
 ///
 /// `shards` pairs whole shards with the numbers that they are supposed to have, in any order; a number may repeat. Stripe
 /// and numbers come from the blob's row or, without one, from [`Trailer::decode`]. Any k intact payloads and one intact
@@ -34,13 +34,16 @@ pub struct Joined {
 /// tried. After an error, the buffer's contents are unspecified.
 ///
 /// # Panics
-/// If the buffer is shorter than [`Layout::buffer_length`](crate::Layout::buffer_length).
+/// If the buffer is shorter than [`Layout::buffer_length`].
 pub fn join(stripe: &Stripe, shards: &[(usize, &[u8])], buffer: &mut [u8]) -> Result<Joined, JoinError> {
-    join_with(compute_parity, stripe, shards, buffer)
+    join_with(encode, stripe, shards, buffer)
 }
 
+/// [`encode()`], which tests wrap to simulate faulty memory.
+type Encode = fn(BlobId, Layout, &mut [u8]) -> Result<Encoded, CheckFailed>;
+
 fn join_with(
-    parity_step: ParityStep,
+    encode: Encode,
     stripe: &Stripe,
     shards: &[(usize, &[u8])],
     buffer: &mut [u8],
@@ -49,7 +52,7 @@ fn join_with(
     let buffer = &mut buffer[..layout.buffer_length()];
     decode(stripe, shards, buffer)?;
     // Only the blob's digest is beyond doubt, so the shards are judged by coding the blob again, not by their trailers.
-    let encoded = encode_with(parity_step, stripe.blob, layout, buffer)?;
+    let encoded = encode(stripe.blob, layout, buffer)?;
     if encoded.stripe != *stripe {
         return Err(CheckFailed.into());
     }
@@ -114,18 +117,22 @@ fn candidates<'a>(stripe: &Stripe, shards: &[(usize, &'a [u8])]) -> Vec<Vec<(usi
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::encode::tests::{encode_hello, flip_before_parity, flip_in_parity};
+    use crate::encode::tests::sample;
 
     #[test]
     fn a_bit_flip_after_decoding_fails_the_join_and_blames_no_shard() {
-        let (Encoded { stripe, trailers }, mut buffer) = encode_hello(compute_parity).unwrap();
+        let (Encoded { stripe, trailers }, mut buffer) = sample(2, 1, 5);
         let [first, second] =
             [1, 2].map(|number| [&buffer[stripe.layout.payload(number)], &trailers[number][..]].concat());
         let shards = [(1, &first[..]), (2, &second[..])];
         let mut wrong =
-            |step: ParityStep| join_with(step, &stripe, &shards, &mut buffer).map(|joined| joined.wrong);
-        assert_eq!(wrong(compute_parity), Ok(vec![]));
+            |step: Encode| join_with(step, &stripe, &shards, &mut buffer).map(|joined| joined.wrong);
+        let flip_before_parity: Encode = |blob, layout, buffer| {
+            buffer[0] ^= 1;
+            encode(blob, layout, buffer)
+        };
+        assert_eq!(wrong(encode), Ok(vec![]));
         assert_eq!(wrong(flip_before_parity), Err(CheckFailed.into()));
-        assert_eq!(wrong(flip_in_parity), Err(CheckFailed.into()));
+        assert_eq!(wrong(|_, _, _| Err(CheckFailed)), Err(CheckFailed.into()));
     }
 }

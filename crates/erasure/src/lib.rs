@@ -4,7 +4,7 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | turn a blob into shards | [`encode()`] |
+//! | turn a blob into shards | [`encode()`], or [`Encoder`] while it arrives |
 //! | read a range | [`Layout::pieces`], and [`Coder::reconstruct`] for a piece whose shard is missing |
 //! | check one shard | [`Stripe::verify`] |
 //! | recover the blob, find wrong shards and rebuild them | [`join()`] |
@@ -38,7 +38,7 @@ mod stripe;
 mod trailer;
 
 pub use coder::{Coder, InvalidShardCounts, MAX_SHARDS, TooFewShards};
-pub use encode::{CheckFailed, Encoded, encode};
+pub use encode::{CheckFailed, Encoded, Encoder, encode};
 pub use join::{JoinError, Joined, join};
 pub use kernel::vector_instructions;
 pub use layout::{InvalidLength, Layout, Piece};

@@ -3,7 +3,7 @@
 use crate::{Layout, Trailer, TrailerError};
 use esker_types::BlobId;
 use std::fmt;
-use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
+use twox_hash::XxHash3_128;
 
 /// An XXH3-128, most significant byte first. It detects damage, not forgery.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -12,23 +12,23 @@ pub struct Digest(pub [u8; 16]);
 impl Digest {
     /// The digest of `bytes`.
     pub fn of(bytes: &[u8]) -> Digest {
-        Digest(xxh3_128(bytes).to_be_bytes())
+        Digest(XxHash3_128::oneshot(bytes).to_be_bytes())
     }
 }
 
 /// Computes the [`Digest`] of bytes that arrive in pieces.
-#[derive(Default)]
-pub struct Digester(Box<Xxh3Default>);
+#[derive(Clone, Default)]
+pub struct Digester(Box<XxHash3_128>);
 
 impl Digester {
     /// Adds the next piece.
     pub fn update(&mut self, piece: &[u8]) {
-        self.0.update(piece);
+        self.0.write(piece);
     }
 
     /// The digest of all pieces so far.
     pub fn digest(&self) -> Digest {
-        Digest(self.0.digest128().to_be_bytes())
+        Digest(self.0.finish_128().to_be_bytes())
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) fn combine(inputs: &[&[u8]], outputs: &mut [Output<'_>]) -> usize {
 /// Reads the inputs once for `N` outputs, whose sums stay in registers.
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2"))]
 #[cfg_attr(target_arch = "aarch64", target_feature(enable = "neon"))]
-fn pass<const N: usize>(inputs: &[&[u8]], mut outputs: [&mut Output<'_>; N], blocks: usize) {
+fn pass<const N: usize>(inputs: &[&[u8]], outputs: [&mut Output<'_>; N], blocks: usize) {
     let mut tables = [[[zero(); 2]; N]; MAX_SHARDS];
     for (input, tables) in tables[..inputs.len()].iter_mut().enumerate() {
         for (tables, output) in tables.iter_mut().zip(&outputs) {
@@ -53,17 +53,19 @@ fn pass<const N: usize>(inputs: &[&[u8]], mut outputs: [&mut Output<'_>; N], blo
             *tables = [table(low), table(high)];
         }
     }
+    // Not `zip`: with several codegen units it stays a call, around which all registers are saved.
     for block in 0..blocks {
         let mut sums = [[zero(); 2]; N];
-        for (input, tables) in inputs.iter().zip(&tables) {
+        for (number, input) in inputs.iter().enumerate() {
             let halves = input.as_chunks::<BLOCK_BYTES>().0[block].as_chunks().0;
             let (first, second) = (nibbles(load(&halves[0])), nibbles(load(&halves[1])));
-            for (sum, tables) in sums.iter_mut().zip(tables) {
-                *sum = [multiply_add(sum[0], *tables, first), multiply_add(sum[1], *tables, second)];
+            for (output, sum) in sums.iter_mut().enumerate() {
+                let tables = tables[number][output];
+                *sum = [multiply_add(sum[0], tables, first), multiply_add(sum[1], tables, second)];
             }
         }
-        for (output, sum) in outputs.iter_mut().zip(sums) {
-            let halves = output.bytes.as_chunks_mut::<BLOCK_BYTES>().0[block].as_chunks_mut().0;
+        for (output, sum) in sums.iter().enumerate() {
+            let halves = outputs[output].bytes.as_chunks_mut::<BLOCK_BYTES>().0[block].as_chunks_mut().0;
             store(&mut halves[0], sum[0]);
             store(&mut halves[1], sum[1]);
         }
