@@ -40,7 +40,7 @@ esker_metric::catalogue! {
     pub(crate) MEMORY_USED_BYTES = gauge("esker_erasure_memory_used_bytes",
         "Bytes of `--erasure-memory` that uploads have reserved");
     pub(crate) MEMORY_SPARE_BYTES = gauge("esker_erasure_memory_spare_bytes",
-        "Bytes of `--erasure-memory` in buffers that are kept for reuse");
+        "Bytes of `--erasure-memory` that were reserved at the peak, and are not now");
     pub(crate) READS_HEDGED_TOTAL = counter("esker_cluster_reads_hedged_total",
         "Reads that also asked a second replica, or other shards, because the first was slow");
     pub(crate) REPLICAS_FAILED_TOTAL = counter("esker_cluster_replica_reads_failed_total",

@@ -21,6 +21,7 @@ pub(crate) use loss::{
 pub(crate) use recover::StripeRecoverer;
 pub use reports::{NodeReport, WalkReport};
 pub use rows::StripeRows;
+pub(crate) use shards::{PIECE_BYTES, write_pieces};
 pub use shards::{confirm_shard, read_shard, shard_digest, write_shard};
 pub use totals::erasure_status;
 pub(crate) use verify::Verifier;

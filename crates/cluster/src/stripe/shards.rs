@@ -6,18 +6,16 @@ use crate::view::ClusterView;
 use bytes::{Bytes, BytesMut};
 use esker_erasure::Stripe;
 use esker_index::records::ShardRef;
-use esker_rpc::{BlobBody, BlobDigest, BodyAborted, Headroom, StorageError};
+use esker_rpc::{BlobDigest, BodyAborted, Headroom, StorageError};
 use esker_types::ByteRange;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
 
 /// For one call. A caller that has an alternative gives up sooner by dropping the future.
 const DEADLINE: Duration = Duration::from_secs(30);
 /// Largest piece that is handed to a storage node, in bytes.
-const PIECE_BYTES: usize = 256 << 10;
-/// Copied pieces that wait for a node of this process.
-const COPIES_WAITING: usize = 2;
+pub(crate) const PIECE_BYTES: usize = 256 << 10;
 
 /// Stores a shard durably on its node. After an error it may exist all the same, so its id must not be used again.
 ///
@@ -30,45 +28,36 @@ pub async fn write_shard(
     payload: Bytes,
     trailer: Bytes,
 ) -> Result<(), StorageError> {
+    let pieces: Arc<[Bytes]> =
+        payload.chunks(PIECE_BYTES).map(|piece| payload.slice_ref(piece)).chain([trailer]).collect();
+    // A thread that hangs in a write keeps its piece, and a slice would keep the whole payload.
+    let copy = |piece: &Bytes| Bytes::copy_from_slice(piece);
+    let hand_over: fn(&Bytes) -> Bytes =
+        if nodes.shares_memory(view, shard.node) { copy } else { Bytes::clone };
+    write_pieces(nodes, view, shard, headroom, pieces, hand_over).await
+}
+
+/// Like [`write_shard`], for pieces that end with the trailer. A stuck node keeps only what `hand_over` made of those that it took.
+pub(crate) async fn write_pieces(
+    nodes: &StorageNodes,
+    view: &ClusterView,
+    shard: ShardRef,
+    headroom: Headroom,
+    pieces: Arc<[Bytes]>,
+    hand_over: fn(&Bytes) -> Bytes,
+) -> Result<(), StorageError> {
     let storage = nodes.get(view, shard.node)?;
-    let length = (payload.len() + trailer.len()) as u64;
-    let pieces = payload.chunks(PIECE_BYTES).map(|piece| payload.slice_ref(piece));
-    let pieces: Vec<_> = pieces.chain([trailer]).collect();
-    let put = |body| storage.put_shard(shard.blob(), headroom, body);
+    let length: usize = pieces.iter().map(Bytes::len).sum();
+    let lent = Arc::downgrade(&pieces);
+    let piece = move |at: usize| lent.upgrade().map(|pieces| hand_over(&pieces[at])).ok_or(BodyAborted);
+    let body = stream::iter(0..pieces.len()).map(piece).boxed();
     call(nodes, shard, async {
-        let stored = if nodes.shares_memory(view, shard.node) {
-            put_copies(pieces, put).await
-        } else {
-            put(stream::iter(pieces).map(Ok).boxed()).await
-        };
-        match stored? {
-            stored if stored == length => Ok(()),
+        match storage.put_shard(shard.blob(), headroom, body).await? {
+            stored if stored == length as u64 => Ok(()),
             stored => Err(StorageError::Failed(format!("it stored {stored} of a shard's {length} bytes"))),
         }
     })
     .await
-}
-
-/// Runs a put with copies of these pieces. A thread that hangs in a write keeps its piece, and a stuck runtime keeps the
-/// body, so the originals stay in this future.
-async fn put_copies<F: Future>(pieces: Vec<Bytes>, put: impl FnOnce(BlobBody) -> F) -> F::Output {
-    let (sender, receiver) = mpsc::channel(COPIES_WAITING);
-    let body = stream::unfold((receiver, pieces.len()), |(mut receiver, left)| async move {
-        let left = left.checked_sub(1)?;
-        Some((receiver.recv().await.ok_or(BodyAborted), (receiver, left)))
-    });
-    let feed = async {
-        for piece in pieces {
-            let Ok(slot) = sender.reserve().await else { break };
-            slot.send(Bytes::copy_from_slice(&piece));
-        }
-        std::future::pending().await
-    };
-    tokio::select! {
-        biased;
-        never = feed => never,
-        stored = put(body.boxed()) => stored,
-    }
 }
 
 /// Reads shard `number` of a stripe, with its trailer, and verifies it. Wrong bytes are [`StorageError::Corrupt`]; if the

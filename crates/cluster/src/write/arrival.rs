@@ -1,12 +1,12 @@
 //! Codes a blob as it arrives, or hands it back to be stored as replicas (erasure 31 to 34).
 
 use super::WriteOptions;
-use super::collect::{Coded, Incoming};
-use super::pool::{Buffer, ErasureMemory};
+use super::collect::{Coded, Collected};
+use super::pool::{ErasureMemory, Reservation};
 use super::targets::Targets;
 use crate::nodes::StorageNodes;
 use crate::store::no_view;
-use crate::stripe::{coder_of, read_shard, record_of, stripe_of, write_shard};
+use crate::stripe::{coder_of, read_shard, record_of, stripe_of, write_pieces};
 use crate::telemetry::{ARRIVAL_CODED_BYTES_TOTAL, ARRIVAL_FALLBACK_BYTES_TOTAL};
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
@@ -16,8 +16,10 @@ use esker_index::command::Discard;
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::{BlobBody, Headroom, Patience, Proposer, PutHint, StorageError, WrittenStripe};
 use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, FormatLevel, NodeId};
-use futures::StreamExt as _;
-use futures::stream::FuturesUnordered;
+use futures::stream::{self, Fuse, FuturesUnordered};
+use futures::{StreamExt as _, TryStreamExt as _};
+use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -95,39 +97,73 @@ impl Arrival {
         hint: PutHint,
         body: BlobBody,
     ) -> Result<Form, StorageError> {
-        let mut incoming = Incoming::new(body);
-        let replicas = |incoming: Incoming, reason| Ok(Form::Replicas(incoming.into_body(), reason));
-        if hint.length.is_none() {
-            // A body that turns out short should not have waited for memory.
-            incoming.read_ahead(usize::try_from(Code::BLOB_BYTES_MIN).unwrap_or(usize::MAX)).await?;
+        let mut incoming = Incoming { ahead: VecDeque::new(), rest: body.fuse() };
+        // A body that turns out short should not have waited for memory.
+        if hint.length.is_none() && !incoming.reaches(Code::BLOB_BYTES_MIN).await? {
+            return Ok(Form::Replicas(incoming.into_body(), None));
         }
-        let expected = incoming.length().or(hint.length).unwrap_or(CHUNK_BYTES);
-        let Some((planned, layout)) = shape(code, expected) else { return replicas(incoming, None) };
+        let Some((planned, layout)) = shape(code, hint.length.unwrap_or(CHUNK_BYTES)) else {
+            return Ok(Form::Replicas(incoming.into_body(), None));
+        };
         if self.draw(planned).await?.is_none() {
-            return replicas(incoming, Some(Fallback::Nodes));
+            return Ok(Form::Replicas(incoming.into_body(), Some(Fallback::Nodes)));
         }
-        let Some(buffer) = self.reserve(layout, &hint.patience).await else {
-            return replicas(incoming, Some(Fallback::Memory));
+        let Some(reservation) = self.reserve(layout, &hint.patience).await else {
+            return Ok(Form::Replicas(incoming.into_body(), Some(Fallback::Memory)));
         };
 
-        let (room, evictable_at) = (buffer.len(), Instant::now() + self.options.fill_time);
-        incoming.collect(buffer, self.memory.wanted_after(evictable_at)).await?;
-        let Some(length) = incoming.length() else { return replicas(incoming, Some(Fallback::SlowClient)) };
-        let Some((code, layout)) = shape(code, length) else { return replicas(incoming, None) };
-        if layout.buffer_length() > room {
-            return replicas(incoming, Some(Fallback::Memory));
+        let mut collected = Collected::new(layout);
+        let unfit = self.collect(&mut incoming, &mut collected).await?;
+        let replicas = |collected: Collected, reason| {
+            // The closure keeps the reservation until the replicas have taken these pieces.
+            let kept = stream::iter(collected.into_pieces(blob)?).map(move |piece| {
+                let _ = &reservation;
+                Ok(piece)
+            });
+            Ok(Form::Replicas(kept.chain(incoming.into_body()).boxed(), reason))
+        };
+        if unfit.is_some() {
+            return replicas(collected, unfit);
         }
-        let coded = incoming.encode(blob, layout).await?;
+        let Some((code, actual)) = shape(code, collected.length() as u64) else {
+            return replicas(collected, None);
+        };
+        if actual.buffer_length() > layout.buffer_length() {
+            return replicas(collected, Some(Fallback::Memory));
+        }
+        if actual != layout {
+            collected = collected.recut(blob, actual).await?;
+        }
+        let coded = collected.finish(blob)?;
 
         // The first draw is as old as the blob's first byte.
         let sent = match self.draw(code).await? {
-            Some((view, nodes)) => self.send(&view, &nodes, code, &coded).await,
+            Some((view, nodes)) => self.send(&view, &nodes, code, coded).await,
             None => Err(Fallback::Nodes),
         };
-        Ok(match sent {
-            Ok(stripe) => Form::Stripe(stripe),
-            Err(reason) => Form::Replicas(coded.into_body(), Some(reason)),
-        })
+        sent.map(Form::Stripe).or_else(|reason| replicas(collected, Some(reason)))
+    }
+
+    /// Collects the blob to its end, or returns why it must become replicas.
+    async fn collect(
+        &self,
+        incoming: &mut Incoming,
+        collected: &mut Collected,
+    ) -> Result<Option<Fallback>, StorageError> {
+        let mut evicted = pin!(self.memory.wanted_after(Instant::now() + self.options.fill_time));
+        loop {
+            let piece = tokio::select! {
+                biased;
+                piece = incoming.next() => piece?,
+                () = &mut evicted => return Ok(Some(Fallback::SlowClient)),
+            };
+            let Some(piece) = piece else { return Ok(None) };
+            if piece.len() > collected.layout().length() - collected.length() {
+                incoming.ahead.push_front(piece);
+                return Ok(Some(Fallback::Memory));
+            }
+            collected.push(piece).await;
+        }
     }
 
     /// Reads back and verifies every shard of a stripe (erasure 39).
@@ -145,13 +181,13 @@ impl Arrival {
         Ok(self.targets.draw(&view, code, self.proposer.entropy()).map(|nodes| (view, nodes)))
     }
 
-    async fn reserve(&self, layout: Layout, patience: &Patience) -> Option<Buffer> {
+    async fn reserve(&self, layout: Layout, patience: &Patience) -> Option<Reservation> {
         let wait = if patience.is_exhausted() { Duration::ZERO } else { self.options.memory_wait };
-        let buffer = self.memory.reserve(layout.buffer_length(), wait).await;
-        if buffer.is_none() {
+        let reservation = self.memory.reserve(layout.buffer_length(), wait).await;
+        if reservation.is_none() {
             patience.exhaust();
         }
-        buffer
+        reservation
     }
 
     /// Sends all shards at once. Unless all become durable, their ids are discarded.
@@ -160,19 +196,17 @@ impl Arrival {
         view: &ClusterView,
         nodes: &[NodeId],
         code: Code,
-        coded: &Coded,
+        coded: Coded,
     ) -> Result<WrittenStripe, Fallback> {
-        let (stripe, sent) = (&coded.encoded.stripe, self.proposer.now());
+        let (stripe, sent) = (&coded.stripe, self.proposer.now());
         let id = || DataId::shard(sent.millis(), stripe.blob.data.group(), self.proposer.entropy());
         let shards = nodes.iter().map(|node| ShardRef { node: *node, data: id().on(*node) }).collect();
         let record = record_of(stripe, code, shards);
         let mut unfinished = Unfinished { proposer: &self.proposer, record: Some(&record) };
 
         let mut puts = FuturesUnordered::new();
-        for (number, &shard) in record.shards.iter().enumerate() {
-            let payload = coded.buffer.slice(stripe.layout.payload(number));
-            let trailer = Bytes::copy_from_slice(&coded.encoded.trailers[number]);
-            let put = write_shard(&self.nodes, view, shard, Headroom::Upload, payload, trailer);
+        for (&shard, pieces) in record.shards.iter().zip(coded.shards) {
+            let put = write_pieces(&self.nodes, view, shard, Headroom::Upload, pieces.into(), Bytes::clone);
             puts.push(async move { (shard.node, put.await) });
         }
         let (mut writing, mut deadline) = (nodes.to_vec(), Instant::now() + self.options.stall);
@@ -226,5 +260,36 @@ impl Drop for Unfinished<'_> {
             }
         };
         runtime.spawn(discard.in_current_span());
+    }
+}
+
+/// The part of a body that is not collected yet.
+struct Incoming {
+    ahead: VecDeque<Bytes>,
+    rest: Fuse<BlobBody>,
+}
+
+impl Incoming {
+    /// Reads ahead to find out whether the body has at least `length` bytes.
+    async fn reaches(&mut self, mut length: u64) -> Result<bool, StorageError> {
+        while length > 0
+            && let Some(piece) = self.rest.try_next().await.map_err(|_| StorageError::Aborted)?
+        {
+            length = length.saturating_sub(piece.len() as u64);
+            self.ahead.push_back(piece);
+        }
+        Ok(length == 0)
+    }
+
+    /// No bytes are lost if the future is dropped.
+    async fn next(&mut self) -> Result<Option<Bytes>, StorageError> {
+        match self.ahead.pop_front() {
+            None => self.rest.try_next().await.map_err(|_| StorageError::Aborted),
+            piece => Ok(piece),
+        }
+    }
+
+    fn into_body(self) -> BlobBody {
+        stream::iter(self.ahead).map(Ok).chain(self.rest).boxed()
     }
 }

@@ -1,190 +1,206 @@
-//! Collects a blob in a buffer of the pool, and codes it there (erasure 32).
+//! A blob in memory: the pieces in which it arrived, cut at the shards' boundaries, and their parity (erasure 32).
 //!
-//! Pieces are copied and hashed on a blocking thread, a batch at a time, while the next batch arrives.
+//! Nothing is copied or handed to another thread. Each piece is digested as it arrives, and parity follows the last data shard in
+//! short steps.
 
-use super::pool::Buffer;
-use bytes::Bytes;
-use esker_env::spawn_blocking;
-use esker_erasure::{Digester, Encoded, Layout, encode};
-use esker_rpc::{BlobBody, StorageError};
+use crate::stripe::PIECE_BYTES;
+use bytes::{Buf as _, Bytes};
+use esker_env::Buffer;
+use esker_erasure::{Digester, Encoder, Layout, MAX_SHARDS, Stripe};
+use esker_rpc::StorageError;
 use esker_types::BlobId;
-use futures::{Stream, StreamExt as _, stream};
-use std::pin::{Pin, pin};
-use tokio::task::JoinError;
+use std::collections::VecDeque;
 
-/// Bytes that are copied at a time.
-const BATCH_BYTES: usize = 1 << 20;
-/// Largest piece that is handed to a replica, in bytes.
-const PIECE_BYTES: usize = 256 << 10;
+/// The most bytes of a blob that are coded before other tasks get their turn: about a third of a millisecond.
+const STEP_BYTES: usize = 1 << 20;
+const CHANGED: &str = "a blob changed while it was in memory; check this machine's memory";
 
-/// A blob's bytes, wherever they are: first those in the buffer, then a batch, then the rest of the body.
-pub(super) struct Incoming {
-    filled: Option<Filled>,
-    batch: Batch,
-    /// None once it has ended: it must not be polled again.
-    rest: Option<BlobBody>,
-}
-
-#[derive(Default)]
-struct Batch {
+/// A blob that is being coded.
+pub(super) struct Collected {
+    layout: Layout,
+    encoder: Encoder,
     pieces: Vec<Bytes>,
-    length: usize,
+    /// Bytes in the data shards, with padding.
+    filled: usize,
+    /// Bytes in each parity shard.
+    coded: usize,
+    /// The part of each data shard that has no parity yet.
+    uncoded: Vec<VecDeque<Bytes>>,
+    shards: Vec<Vec<Bytes>>,
 }
 
-/// The beginning of a blob in a buffer.
-struct Filled {
-    buffer: Buffer,
-    length: usize,
-    /// Of the pieces rather than the buffer, so that it exposes damage in the buffer.
-    digester: Digester,
-}
-
-/// A blob that was coded in its buffer, which returns to the pool when the last slice of it is dropped.
+/// A blob that has passed its checks.
 pub(super) struct Coded {
-    pub(super) buffer: Bytes,
-    pub(super) encoded: Encoded,
+    pub(super) stripe: Stripe,
+    /// The pieces of each shard, with its trailer.
+    pub(super) shards: Vec<Vec<Bytes>>,
 }
 
-impl Incoming {
-    pub(super) fn new(body: BlobBody) -> Incoming {
-        Incoming { filled: None, batch: Batch::default(), rest: Some(body) }
+impl Collected {
+    pub(super) fn new(layout: Layout) -> Collected {
+        Collected {
+            layout,
+            encoder: Encoder::new(layout),
+            pieces: Vec::new(),
+            filled: 0,
+            coded: 0,
+            uncoded: vec![VecDeque::new(); layout.coder().data()],
+            shards: vec![Vec::new(); layout.coder().width()],
+        }
     }
 
-    /// The blob's length, once its body has ended.
-    pub(super) fn length(&self) -> Option<u64> {
-        let filled = self.filled.as_ref().map_or(0, |filled| filled.length);
-        self.rest.is_none().then_some((filled + self.batch.length) as u64)
+    pub(super) fn layout(&self) -> Layout {
+        self.layout
     }
 
-    /// Reads until the batch has `length` bytes, or the body ends. No bytes are lost if the future is dropped.
-    pub(super) async fn read_ahead(&mut self, length: usize) -> Result<(), StorageError> {
-        while let Some(rest) = self.rest.as_mut().filter(|_| self.batch.length < length) {
-            match rest.next().await {
-                Some(Ok(piece)) => {
-                    self.batch.length += piece.len();
-                    self.batch.pieces.push(piece);
+    /// The bytes that have arrived.
+    pub(super) fn length(&self) -> usize {
+        self.filled.min(self.layout.length())
+    }
+
+    /// Adds the next piece, which must fit the layout, and codes what it completes.
+    pub(super) async fn push(&mut self, piece: Bytes) {
+        let (data, payload_length) = (self.uncoded.len(), self.layout.payload_length());
+        self.encoder.absorb(&piece);
+        self.pieces.push(piece.clone());
+        self.distribute(piece);
+        if self.filled == self.layout.length() {
+            self.distribute(
+                Bytes::from_static(&[0; MAX_SHARDS]).slice(..data * payload_length - self.filled),
+            );
+        }
+        let arrived = self.filled.saturating_sub((data - 1) * payload_length);
+        let step = PIECE_BYTES.min(STEP_BYTES / data.next_power_of_two());
+        while self.coded < arrived && payload_length.min(self.coded + step) <= arrived {
+            if self.coded > 0 {
+                tokio::task::yield_now().await;
+            }
+            self.code(step.min(payload_length - self.coded));
+        }
+    }
+
+    fn distribute(&mut self, mut bytes: Bytes) {
+        while !bytes.is_empty() {
+            let number = self.filled / self.layout.payload_length();
+            let piece = bytes.split_to(bytes.len().min(self.layout.payload(number).end - self.filled));
+            self.filled += piece.len();
+            self.uncoded[number].push_back(piece.clone());
+            self.shards[number].push(piece);
+        }
+    }
+
+    /// Computes the next `length` bytes of each parity shard.
+    fn code(&mut self, length: usize) {
+        let shards = &mut self.shards[self.uncoded.len()..];
+        let mut buffers: Vec<_> = shards.iter().map(|_| Buffer::take(length)).collect();
+        let mut done = 0;
+        while done < length {
+            let run = self.uncoded.iter().map(|pieces| pieces[0].len()).fold(length - done, usize::min);
+            let data: Vec<_> = self.uncoded.iter().map(|pieces| &pieces[0][..run]).collect();
+            let mut parity: Vec<_> = buffers.iter_mut().map(|buffer| &mut buffer[done..][..run]).collect();
+            self.encoder.code(&data, &mut parity);
+            for pieces in &mut self.uncoded {
+                pieces[0].advance(run);
+                if pieces[0].is_empty() {
+                    pieces.pop_front();
                 }
-                Some(Err(_)) => return Err(StorageError::Aborted),
-                None => self.rest = None,
             }
+            done += run;
         }
-        Ok(())
-    }
-
-    /// Fills the buffer until the body ends, outgrows the buffer, or `evicted` ends.
-    pub(super) async fn collect(
-        &mut self,
-        buffer: Buffer,
-        evicted: impl Future<Output = ()>,
-    ) -> Result<(), StorageError> {
-        let mut evicted = pin!(evicted);
-        let mut filled = Filled { buffer, length: 0, digester: Digester::default() };
-        let mut continues = self.read_batch(evicted.as_mut()).await?;
-        while continues && filled.length + self.batch.length <= filled.buffer.len() {
-            let batch = std::mem::take(&mut self.batch);
-            let copying = spawn_blocking(move || filled.append(batch));
-            continues = self.read_batch(evicted.as_mut()).await?;
-            filled = copying.await.map_err(failed)?;
+        for (shard, buffer) in shards.iter_mut().zip(buffers) {
+            shard.push(buffer.freeze());
         }
-        self.filled = Some(filled);
-        Ok(())
+        self.coded += length;
     }
 
-    /// Returns whether to read another one.
-    async fn read_batch(
-        &mut self,
-        evicted: Pin<&mut impl Future<Output = ()>>,
-    ) -> Result<bool, StorageError> {
-        tokio::select! {
-            biased;
-            read = self.read_ahead(BATCH_BYTES) => read?,
-            () = evicted => return Ok(false),
+    /// Codes a blob again that ended before its expected length.
+    pub(super) async fn recut(mut self, blob: BlobId, layout: Layout) -> Result<Collected, StorageError> {
+        let (pieces, digest) = (std::mem::take(&mut self.pieces), self.encoder.digest());
+        self = Collected::new(layout);
+        for piece in pieces {
+            self.push(piece).await;
         }
-        Ok(self.rest.is_some())
+        if self.encoder.digest() == digest { Ok(self) } else { Err(fault(blob, CHANGED)) }
     }
 
-    /// Codes the blob, which must be [collected](Self::collect) to its end in a buffer that is large enough for the layout.
-    ///
-    /// After an error the buffer's bytes can't be trusted, so they must not become replicas either.
-    pub(super) async fn encode(self, blob: BlobId, layout: Layout) -> Result<Coded, StorageError> {
-        assert_eq!(self.length(), Some(layout.length() as u64), "the layout is that of another blob");
-        let (filled, batch) = (self.filled.expect("the blob is collected"), self.batch);
-        spawn_blocking(move || filled.append(batch).encode(blob, layout)).await.map_err(failed)?
+    /// Completes the shards with their trailers. After an error the bytes can't be trusted, so they must not become replicas either.
+    pub(super) fn finish(&mut self, blob: BlobId) -> Result<Coded, StorageError> {
+        let encoded = self.encoder.finish(blob).map_err(|error| fault(blob, &error.to_string()))?;
+        let mut shards = std::mem::take(&mut self.shards);
+        shards.iter_mut().zip(encoded.trailers).for_each(|(shard, trailer)| shard.push(trailer.into()));
+        Ok(Coded { stripe: encoded.stripe, shards })
     }
 
-    /// All of the blob's bytes, from the beginning.
-    pub(super) fn into_body(self) -> BlobBody {
-        let filled = self.filled.map(|filled| Bytes::from_owner(filled.buffer).slice(..filled.length));
-        let read = copies(filled.unwrap_or_default()).chain(stream::iter(self.batch.pieces));
-        read.map(Ok).chain(stream::iter(self.rest).flatten()).boxed()
+    /// The pieces as they arrived, verified.
+    pub(super) fn into_pieces(self, blob: BlobId) -> Result<Vec<Bytes>, StorageError> {
+        let mut digester = Digester::default();
+        self.pieces.iter().for_each(|piece| digester.update(piece));
+        if digester.digest() != self.encoder.digest() {
+            return Err(fault(blob, CHANGED));
+        }
+        Ok(self.pieces)
     }
 }
 
-impl Filled {
-    fn append(mut self, batch: Batch) -> Filled {
-        for piece in batch.pieces {
-            self.digester.update(&piece);
-            self.buffer[self.length..][..piece.len()].copy_from_slice(&piece);
-            self.length += piece.len();
-        }
-        self
-    }
-
-    fn encode(mut self, blob: BlobId, layout: Layout) -> Result<Coded, StorageError> {
-        let fault = match encode(blob, layout, &mut self.buffer) {
-            Ok(encoded) if encoded.stripe.digest == self.digester.digest() => {
-                return Ok(Coded { buffer: Bytes::from_owner(self.buffer), encoded });
-            }
-            Ok(_) => "a blob changed while it was in memory; check this machine's memory".to_owned(),
-            Err(error) => error.to_string(),
-        };
-        tracing::error!(?blob, fault, "could not code an upload");
-        Err(StorageError::Failed(fault))
-    }
-}
-
-impl Coded {
-    /// The blob's own bytes.
-    pub(super) fn into_body(self) -> BlobBody {
-        copies(self.buffer.slice(..self.encoded.stripe.layout.length())).map(Ok).boxed()
-    }
-}
-
-/// Pieces that don't keep the buffer from the pool: a write of replicas holds on to some for as long as its client takes.
-fn copies(bytes: Bytes) -> impl Stream<Item = Bytes> {
-    let mut rest = Some(bytes).filter(|bytes| !bytes.is_empty());
-    stream::iter(std::iter::from_fn(move || {
-        let mut bytes = rest.take()?;
-        let piece = Bytes::copy_from_slice(&bytes.split_to(bytes.len().min(PIECE_BYTES)));
-        rest = Some(bytes).filter(|bytes| !bytes.is_empty());
-        Some(piece)
-    }))
-}
-
-/// The blocking pool fails only if the runtime shuts down.
-fn failed(_: JoinError) -> StorageError {
-    StorageError::Failed("coding was interrupted".to_owned())
+fn fault(blob: BlobId, fault: &str) -> StorageError {
+    tracing::error!(?blob, fault, "could not code an upload");
+    StorageError::Failed(fault.to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::write::ErasureMemory;
-    use esker_erasure::Coder;
+    use esker_erasure::{Coder, encode};
     use esker_types::{DataId, GroupId};
-    use std::time::Duration;
+    use proptest::prelude::*;
+
+    fn blob() -> BlobId {
+        BlobId { data: DataId::new(1, GroupId::DIRECTORY, 1), chunk: 0 }
+    }
+
+    fn layout(data: usize, parity: usize, length: usize) -> Layout {
+        Layout::new(Coder::new(data, parity).unwrap(), length as u64).unwrap()
+    }
 
     #[tokio::test]
-    async fn a_bit_that_flips_in_the_buffer_fails_the_blob() {
-        let blob = BlobId { data: DataId::new(1, GroupId::DIRECTORY, 1), chunk: 0 };
-        let layout = Layout::new(Coder::new(2, 1).unwrap(), BATCH_BYTES as u64).unwrap();
-        let memory = ErasureMemory::default();
-        for flip in [0, 1] {
-            let mut incoming = Incoming::new(stream::iter([Ok(vec![7; BATCH_BYTES].into())]).boxed());
-            let buffer = memory.reserve(layout.buffer_length(), Duration::ZERO).await.unwrap();
-            incoming.collect(buffer, std::future::pending()).await.unwrap();
-            incoming.filled.as_mut().unwrap().buffer[5] ^= flip;
-            assert_eq!(incoming.encode(blob, layout).await.is_ok(), flip == 0);
+    async fn a_bit_that_flips_in_memory_fails_the_blob_in_every_form() {
+        for (kept, passes) in [("hel", true), ("iel", false)] {
+            let half = async || {
+                let mut collected = Collected::new(layout(2, 1, 5));
+                collected.push("hel".into()).await;
+                (collected.pieces[0], collected.uncoded[0][0]) = (kept.into(), kept.into());
+                collected
+            };
+            assert_eq!(half().await.into_pieces(blob()).is_ok(), passes);
+            assert_eq!(half().await.recut(blob(), layout(2, 1, 3)).await.is_ok(), passes);
+            let mut collected = half().await;
+            collected.push("lo".into()).await;
+            assert_eq!(collected.finish(blob()).is_ok(), passes);
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(64))]
+        #[test]
+        fn shards_do_not_depend_on_the_pieces(
+            (data, parity) in (1..12_usize, 1..5_usize),
+            mut lengths in prop::collection::vec(prop_oneof![0..20_usize, 0..600_000_usize], 1..8),
+        ) {
+            lengths[0] += 1;
+            let layout = layout(data, parity, lengths.iter().sum());
+            let mut buffer = Vec::from_iter(0..251_u8).repeat(layout.buffer_length().div_ceil(251));
+            let encoded = encode(blob(), layout, &mut buffer).unwrap();
+            let (mut collected, mut rest) = (Collected::new(layout), Bytes::from(buffer.clone()));
+            tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
+                for length in lengths {
+                    collected.push(rest.split_to(length)).await;
+                }
+                let Coded { stripe, shards } = collected.finish(blob()).unwrap();
+                assert_eq!(stripe, encoded.stripe);
+                for (number, trailer) in encoded.trailers.iter().enumerate() {
+                    assert!(shards[number].concat() == [&buffer[layout.payload(number)], trailer].concat());
+                }
+            });
         }
     }
 }

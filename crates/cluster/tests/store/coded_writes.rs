@@ -1,6 +1,7 @@
 //! Coding on arrival: when a blob becomes a stripe, and how it falls back to replicas (erasure 31 to 34).
 
 use crate::support::{ArrivalWorld, Call, Fault, blob, content, expecting, upload};
+use bytes::Bytes;
 use esker_cluster::ErasureMemory;
 use esker_rpc::{
     BlobBody, BlobStore as _, BodyAborted, DiskCondition, DiskUsage, PutHint, StorageError, StorageUsage,
@@ -13,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
-/// Several batches, and no multiple of anything.
+/// Several steps of coding, and no multiple of anything.
 const LENGTH: usize = 2 * MIB + 300_001;
 
 fn code(stored: &StoredBlob) -> Option<String> {
@@ -63,7 +64,14 @@ async fn a_blob_gets_the_code_for_its_length_whether_or_not_that_is_known() {
 #[tokio::test(start_paused = true)]
 async fn a_wrong_hint_loses_no_bytes() {
     let world = ArrivalWorld::new(3, "2+1").await;
-    for (number, (hint, length)) in (1..).zip([(MIB, 4 * MIB), (MIB, MIB + KIB), (MIB, 100), (LENGTH, MIB)]) {
+    for (number, (hint, length)) in (1..).zip([
+        (MIB, 4 * MIB),
+        (MIB, MIB + KIB),
+        (MIB, 100),
+        (LENGTH, MIB),
+        (LENGTH, LENGTH - 1),
+        (LENGTH, LENGTH + 1),
+    ]) {
         world.put_with(blob(number), expecting(hint), length).await;
     }
     assert_eq!(world.memory.used_bytes(), 0);
@@ -120,6 +128,16 @@ async fn a_stuck_disk_of_this_process_keeps_none_of_the_pool() {
     world.node(2).set(Call::Put, Fault::Stuck);
     assert_eq!(code(&world.put(blob(1), LENGTH).await), None);
     assert_eq!((world.node(2).seen(Call::PutShard).begun, world.memory.used_bytes()), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stuck_nodes_keep_only_the_pieces_that_they_took() {
+    let world = ArrivalWorld::new(3, "2+1").await;
+    (1..=3).for_each(|node| world.node(node).queue(Call::Put, [Some(Fault::Stuck)]));
+    let pieces: Vec<_> = (0..8).map(|_| Bytes::from(vec![7; 256 * KIB])).collect();
+    let put = world.store.put(blob(1), expecting(2 * MIB), stream::iter(pieces.clone()).map(Ok).boxed());
+    timeout(Duration::from_secs(1), put).await.expect_err("no node answers");
+    assert_eq!(pieces.iter().filter(|piece| !piece.is_unique()).count(), 2, "one of each data shard");
 }
 
 #[tokio::test(start_paused = true)]
@@ -224,7 +242,7 @@ async fn a_slow_client_keeps_its_memory_until_another_blob_waits() {
     let alone = world.store.put(blob(1), expecting(LENGTH), pausing(MIB, 60)).await.unwrap();
     assert!(alone.stripe.is_some());
 
-    // The client stops before the first batch is copied, and after it.
+    // The client stops before the first parity is computed, and after that.
     for (first, other_comes, other_ends) in [(100, 1, 2), (MIB + MIB / 2, 30, 30)] {
         let (world, began) = (short_of_memory().await, Instant::now());
         let (slow, ()) =
