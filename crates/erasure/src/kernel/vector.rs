@@ -33,9 +33,9 @@ pub(super) fn combine(inputs: &[&[u8]], outputs: &mut [Output<'_>]) -> usize {
     // The sums of three outputs fit the 16 registers of AVX2, beside the inputs and the tables.
     for group in outputs.chunks_mut(3) {
         match group {
-            [a] => pass(inputs, [a], blocks),
-            [a, b] => pass(inputs, [a, b], blocks),
-            [a, b, c] => pass(inputs, [a, b, c], blocks),
+            [a] => pass(inputs, &mut [a], blocks),
+            [a, b] => pass(inputs, &mut [a, b], blocks),
+            [a, b, c] => pass(inputs, &mut [a, b, c], blocks),
             _ => unreachable!("groups have one to three outputs"),
         }
     }
@@ -45,10 +45,10 @@ pub(super) fn combine(inputs: &[&[u8]], outputs: &mut [Output<'_>]) -> usize {
 /// Reads the inputs once for `N` outputs, whose sums stay in registers.
 #[cfg_attr(target_arch = "x86_64", target_feature(enable = "avx2"))]
 #[cfg_attr(target_arch = "aarch64", target_feature(enable = "neon"))]
-fn pass<const N: usize>(inputs: &[&[u8]], outputs: [&mut Output<'_>; N], blocks: usize) {
+fn pass<const N: usize>(inputs: &[&[u8]], outputs: &mut [&mut Output<'_>; N], blocks: usize) {
     let mut tables = [[[zero(); 2]; N]; MAX_SHARDS];
     for (input, tables) in tables[..inputs.len()].iter_mut().enumerate() {
-        for (tables, output) in tables.iter_mut().zip(&outputs) {
+        for (tables, output) in tables.iter_mut().zip(&*outputs) {
             let [low, high] = &PRODUCTS[usize::from(output.coefficients[input])];
             *tables = [table(low), table(high)];
         }
