@@ -108,12 +108,6 @@ impl<'a, R: ReadRows + ?Sized> Overlay<'a, R> {
         Overlay { base, changes: BTreeMap::new() }
     }
 
-    /// The rows as they are once these changes are committed, whether or not `base` has them yet.
-    pub fn after(base: &'a R, changes: &'a [(Vec<u8>, Option<Bytes>)]) -> Overlay<'a, R> {
-        let changes = changes.iter().map(|(key, change)| (SortKey::new(key), change.clone()));
-        Overlay { base, changes: changes.collect() }
-    }
-
     /// The changes, in key order, to be committed as one batch.
     pub fn into_changes(self) -> BTreeMap<Vec<u8>, Option<Bytes>> {
         self.into_sorted().collect()
