@@ -202,15 +202,12 @@ struct OsFile {
 }
 
 impl OsFile {
-    /// Runs direct IO. None if it is unavailable, or if the device needs a coarser alignment.
+    /// Runs direct IO. None if it is unavailable, if the device needs a coarser alignment, or if the pages can't be pinned.
     fn directly<T>(&self, call: impl FnOnce(&File) -> io::Result<T>) -> Option<io::Result<T>> {
+        use io::ErrorKind::{Interrupted, InvalidInput, OutOfMemory};
         let file = self.direct.get_or_init(|| os::reopen_direct(&self.file, &self.path)).as_ref()?;
         match call(file) {
-            Err(error)
-                if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Interrupted) =>
-            {
-                None
-            }
+            Err(error) if matches!(error.kind(), InvalidInput | Interrupted | OutOfMemory) => None,
             result => Some(result),
         }
     }
