@@ -158,7 +158,12 @@ impl Group {
         let caught_up = async {
             // The dry run must see the rows that the command will meet, so nothing else may be on its way through the log.
             let turn = self.dry_runs.lock().await;
-            let logged = self.observe().look(|metrics| metrics.last_log_index.map_or(0, |index| index + 1));
+            // Unlike Raft's metrics, its answer includes the commands that were queued before the question.
+            let logged = self
+                .raft()
+                .with_raft_state(|state| state.log_ids.last().map_or(0, |id| id.index + 1))
+                .await
+                .ok()?;
             let mut applied = self.rows().watch_applied();
             let is_applied = applied.wait_for(|entries| *entries >= logged).await.is_ok();
             is_applied.then_some(turn)
