@@ -85,6 +85,12 @@ impl AppliedFiles {
         !self.unfinished.is_empty()
     }
 
+    /// For comparing rows, where it does not matter how often a claim was renewed.
+    #[must_use]
+    pub fn without_renewals(self) -> AppliedFiles {
+        AppliedFiles { claim: self.claim.map(|claim| FileClaim { renewals: 0, ..claim }), ..self }
+    }
+
     /// Whether something of the last finished file was left out, or may have been changed by an abandoned one.
     pub fn is_partial(&self) -> bool {
         self.is_partial

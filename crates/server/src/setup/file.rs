@@ -19,7 +19,7 @@ const FORMING_TIME: Duration = Duration::from_secs(30);
 const COMPARISONS: Backoff = Backoff::doubling(Duration::from_secs(1), Duration::from_secs(300));
 
 const OUTDATED: &str = "the file of --apply is NOT applied: another node has started with a newer one. Give this node that \
-                        file, or go back to this one with esker apply";
+                        file, or go back to this one with esker apply, after removing revoked users and keys from it";
 const OVERTAKEN: &str = "the file of --apply is NOT applied: another node's file came first. Restart this node with the file \
                          that you want";
 const PARTIAL: &str = "the file of --apply was only partly applied: esker apply FILE --check shows what still differs. \
@@ -113,6 +113,7 @@ impl StartFile {
             // A revoked user may stay in the file for good, and this needs no request.
             if !self.has_all(&names) {
                 show(false);
+                pauses = COMPARISONS;
                 sleep(RETRY_PAUSE).await;
                 continue;
             }
@@ -124,18 +125,20 @@ impl StartFile {
             match matches {
                 Ok(true) if !before.has_unfinished() && files() == before => break,
                 Ok(true) => {}
-                Ok(false) => tracing::info!("the store is not known to match the file of --apply"),
+                Ok(false) => tracing::info!(
+                    "the store is not known to match the file of --apply: it differs, or this node lacks a secret"
+                ),
                 Err(error) => tracing::info!(%error, "can't compare the store with the file of --apply"),
             }
-            let is_outdated = || !self.has_all(&names) || files().has_unfinished() != before.has_unfinished();
+            let before = before.without_renewals();
             let outdated = async {
-                while !is_outdated() {
+                while self.has_all(&names) && files().without_renewals() == before {
                     sleep(RETRY_PAUSE).await;
                 }
             };
             tokio::select! {
                 _ = pauses.wait() => {}
-                () = outdated => {}
+                () = outdated => pauses = COMPARISONS,
             }
         }
         start_file::confirm(&self.root.identities, &self.start).await;
