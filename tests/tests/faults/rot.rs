@@ -45,7 +45,7 @@ fn changed_bytes_of_shards_are_never_read_and_are_rebuilt() {
     let flipped = flip(&trial.cluster.node(1).data_dir().join("segments"));
     trial.note(&format!("{flipped} bytes of the segments of one node were changed"));
     trial.calm(30);
-    // Nobody reads parity, but a node scrubs when it starts.
+    // Reads skip some shards, but a node scrubs when it starts.
     trial.kill(1);
     trial.revive(1);
     let address = trial.cluster.node(1).cluster_address();

@@ -32,7 +32,7 @@ pub struct ReadOptions {
     /// A replica that sends nothing for this long is given up.
     pub stall: Duration,
     /// How many bytes all reads together may fetch ahead for decoding. Without that memory, a read decodes block by block.
-    /// Reads from several disks of this process at once may borrow half of it.
+    /// Reading several local disks at once, and deriving data from local parity, may borrow half of it.
     pub decode_ahead_bytes: usize,
 }
 

@@ -1,24 +1,23 @@
-//! A range of one shard as it arrives from its node.
+//! A range of one shard as it arrives from its node, or as this read has received it before.
 
 use super::ReadContext;
 use crate::deadline::within;
 use crate::view::ClusterView;
 use bytes::Bytes;
 use esker_index::records::ShardRef;
-use esker_rpc::{Storage, StorageError};
+use esker_rpc::{BlobReader, Storage, StorageError};
 use esker_types::ByteRange;
-use futures::TryStreamExt as _;
+use futures::channel::mpsc::{UnboundedSender, unbounded};
+use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
 
-type Sender = mpsc::Sender<Result<Bytes, StorageError>>;
-
-/// Yields exactly the bytes of its range, or an error. A task keeps it one piece ahead of its reader, so several streams
-/// advance at once, and no call to a node is left unpolled while the client pauses.
+/// Yields the bytes of its range, or an error.
 pub(super) struct ShardStream {
     /// The shard's number in its stripe.
     pub(super) number: usize,
@@ -26,12 +25,13 @@ pub(super) struct ShardStream {
     pub(super) last: u64,
     /// Bytes that have arrived and were not consumed yet.
     pub(super) buffered: Bytes,
-    pieces: mpsc::Receiver<Result<Bytes, StorageError>>,
-    _task: AbortOnDropHandle<()>,
+    pieces: BlobReader,
     _memory: Option<OwnedSemaphorePermit>,
 }
 
 impl ShardStream {
+    /// A task fetches the first piece, so that no call is left unpolled while the client pauses. The others are read on demand,
+    /// and so are still in the processor's cache when they are sent. The disk and the connection read ahead by themselves.
     pub(super) fn open(
         context: &Arc<ReadContext>,
         view: &ClusterView,
@@ -40,24 +40,17 @@ impl ShardStream {
         range: ByteRange,
         memory: Option<OwnedSemaphorePermit>,
     ) -> Result<ShardStream, StorageError> {
-        let storage = context.nodes.get(view, shard.node)?;
-        let (context, (sender, pieces)) = (Arc::clone(context), mpsc::channel(1));
-        let task = async move {
-            let result = forward(&context, &*storage, shard, range, &sender).await;
-            if let Err(error) = &result {
-                context.nodes.health().note(shard.node, &result);
-                let _ = sender.send(Err(error.clone())).await;
-            }
-        };
-        let task = AbortOnDropHandle::new(tokio::spawn(task.in_current_span()));
-        Ok(ShardStream {
-            number,
-            last: range.last,
-            buffered: Bytes::new(),
-            pieces,
-            _task: task,
-            _memory: memory,
-        })
+        let opening = begin(Arc::clone(context), context.nodes.get(view, shard.node)?, shard, range);
+        let task = AbortOnDropHandle::new(tokio::spawn(opening.in_current_span()));
+        let pieces = async { task.await? }.try_flatten_stream().boxed();
+        Ok(ShardStream { number, last: range.last, buffered: Bytes::new(), pieces, _memory: memory })
+    }
+
+    /// A stream of what is sent to it, which may continue beyond `last`. The caller accounts for that memory.
+    pub(super) fn replay(number: usize, last: u64) -> (UnboundedSender<Bytes>, ShardStream) {
+        let (sender, pieces) = unbounded();
+        let pieces = pieces.map(Ok).boxed();
+        (sender, ShardStream { number, last, buffered: Bytes::new(), pieces, _memory: None })
     }
 
     pub(super) fn is_ready(&self) -> bool {
@@ -66,42 +59,48 @@ impl ShardStream {
 
     /// Receives the next piece. The previous one must be consumed, and the range must have more bytes.
     pub(super) fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), StorageError>> {
-        let ended = || Err(StorageError::Unavailable("the read of a shard was cancelled".to_owned()));
-        self.buffered = ready!(self.pieces.poll_recv(cx)).unwrap_or_else(ended)?;
+        self.buffered = ready!(self.pieces.poll_next_unpin(cx)).unwrap_or_else(|| Err(too_few_bytes()))?;
         Poll::Ready(Ok(()))
     }
 }
 
-async fn forward(
-    context: &ReadContext,
-    storage: &dyn Storage,
+/// Returns once the first piece has arrived.
+async fn begin(
+    context: Arc<ReadContext>,
+    storage: Arc<dyn Storage>,
     shard: ShardRef,
     range: ByteRange,
-    sender: &Sender,
-) -> Result<(), StorageError> {
+) -> Result<BlobReader, StorageError> {
     let (stall, started) = (context.options.stall, Instant::now());
-    let mut reader = within(stall, storage.get(shard.blob(), range)).await?;
-    let mut remaining = range.length();
-    while remaining > 0 {
-        let Ok(slot) = sender.reserve().await else { break };
-        let next = async {
-            loop {
-                match reader.try_next().await? {
-                    Some(piece) if piece.is_empty() => {}
-                    Some(piece) if piece.len() as u64 <= remaining => return Ok(piece),
-                    Some(_) => return Err(StorageError::Failed("it sent too many bytes".to_owned())),
-                    None => return Err(StorageError::Unavailable("it sent too few bytes".to_owned())),
-                }
-            }
-        };
-        let piece = within(stall, next).await?;
-        if remaining == range.length() {
-            context.nodes.health().answered(shard.node);
-            context.slow.answered(shard.node);
-            context.latency.record(started.elapsed());
-        }
-        remaining -= piece.len() as u64;
-        slot.send(Ok(piece));
+    let opened = within(stall, storage.get(shard.blob(), range))
+        .and_then(|reader| Remainder { reader, length: range.length(), stall }.next())
+        .await;
+    context.nodes.health().note(shard.node, &opened);
+    let (first, rest) = opened?;
+    context.slow.answered(shard.node);
+    context.latency.record(started.elapsed());
+    let rest = stream::try_unfold(rest, |rest| rest.next().map_ok(Some))
+        .inspect_err(move |error| context.nodes.health().note::<()>(shard.node, &Err(error.clone())));
+    Ok(stream::iter([Ok(first)]).chain(rest).boxed())
+}
+
+/// What a node has yet to send.
+struct Remainder {
+    reader: BlobReader,
+    length: u64,
+    stall: Duration,
+}
+
+impl Remainder {
+    async fn next(mut self) -> Result<(Bytes, Remainder), StorageError> {
+        let mut pieces = self.reader.by_ref().try_filter(|piece| std::future::ready(!piece.is_empty()));
+        let piece = within(self.stall, pieces.try_next()).await?.ok_or_else(too_few_bytes)?;
+        let too_many = || StorageError::Failed("it sent too many bytes".to_owned());
+        self.length = self.length.checked_sub(piece.len() as u64).ok_or_else(too_many)?;
+        Ok((piece, self))
     }
-    Ok(())
+}
+
+fn too_few_bytes() -> StorageError {
+    StorageError::Unavailable("it sent too few bytes".to_owned())
 }

@@ -2,6 +2,8 @@
 //!
 //! The range is cut into runs, one for each data shard. A run is streamed from that shard, or decoded from the same range
 //! of k others, whose streams advance in lockstep. It can change from one way to the other at any byte.
+//!
+//! A process that has a parity shard *derives* the last run from that and the earlier runs, which costs less than fetching it.
 
 use super::ReadContext;
 use super::shard_stream::ShardStream;
@@ -10,10 +12,12 @@ use crate::stripe::{is_gone, is_miss, layout_of, too_few_shards};
 use crate::telemetry::{DECODED_BYTES_TOTAL, READS_DEGRADED_TOTAL, READS_HEDGED_TOTAL, SHARDS_FAILED_TOTAL};
 use crate::view::ClusterView;
 use bytes::Bytes;
+use esker_env::Buffer;
 use esker_erasure::{Coder, Piece};
 use esker_index::records::StripeRecord;
 use esker_rpc::StorageError;
 use esker_types::{BlobId, ByteRange};
+use futures::channel::mpsc::UnboundedSender;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -28,6 +32,8 @@ const OPEN_AHEAD_BYTES: u64 = 512 << 10;
 const STREAM_BYTES_MAX: u32 = 1 << 20;
 /// A block of storage. Up to 15 streams of this length hold no more than one of any length.
 const STEP_BYTES: u64 = 64 << 10;
+/// Deriving a run reads k times its length from memory, and keeps most of that for a while. That pays only for narrow codes.
+const DERIVING_DATA_MAX: usize = 4;
 
 /// A read of shards under way.
 pub(super) struct StripeRead {
@@ -35,6 +41,8 @@ pub(super) struct StripeRead {
     /// The runs that are left. The first is being read, and the second is opened shortly before it ends, at the latest.
     runs: VecDeque<Run>,
     is_degraded: bool,
+    /// The memory for deriving the last run, if that is planned.
+    deriving: Option<OwnedSemaphorePermit>,
 }
 
 /// A stripe's shards, and this read's experience with them.
@@ -63,6 +71,8 @@ struct Run {
     /// The bytes of the shard that are left to return. Every stream is at the first of them.
     range: ByteRange,
     streams: Vec<ShardStream>,
+    /// Keeps the returned bytes for the run that is derived.
+    replay: Option<UnboundedSender<Bytes>>,
 }
 
 impl StripeRead {
@@ -75,14 +85,16 @@ impl StripeRead {
     ) -> Result<StripeRead, StorageError> {
         let layout = layout_of(&record)?;
         let pieces = layout.pieces(range).ok_or(StorageError::OutOfRange)?;
-        let mut runs: VecDeque<Run> =
-            pieces.map(|Piece { shard, range }| Run { shard, range, streams: Vec::new() }).collect();
+        let mut runs: VecDeque<Run> = pieces
+            .map(|Piece { shard, range }| Run { shard, range, streams: Vec::new(), replay: None })
+            .collect();
         let states = vec![ShardState::Usable; record.shards.len()];
         let shards = Shards { context, view, blob, record, coder: layout.coder(), states };
-        for run in runs.iter_mut().skip(1) {
-            run.streams.extend(shards.open_early(run));
+        let deriving = shards.derive_last(runs.make_contiguous());
+        for run in runs.iter_mut().skip(1).filter(|run| run.streams.is_empty()) {
+            run.streams.extend(shards.open_early(run, run.shard));
         }
-        Ok(StripeRead { shards, runs, is_degraded: false })
+        Ok(StripeRead { shards, runs, is_degraded: false, deriving })
     }
 
     /// If too many nodes seem to be down for decoding, the offset of the first later run that needs one of them.
@@ -101,6 +113,7 @@ impl StripeRead {
         for run in self.runs.iter_mut().take(1 + usize::from(ends_soon)) {
             self.shards.open(run, 1);
         }
+        let is_derived = self.deriving.is_some() && self.runs.len() == 1;
         let Some(run) = self.runs.front_mut() else { return Ok(None) };
         self.shards.fill(run).await?;
         // The other streams would send bytes that are no longer needed.
@@ -110,11 +123,18 @@ impl StripeRead {
         } else {
             run.streams.retain(ShardStream::is_ready);
             run.streams.truncate(self.shards.coder.data());
-            if !std::mem::replace(&mut self.is_degraded, true) {
-                metrics::counter!(READS_DEGRADED_TOTAL).increment(1);
+            let piece = decode(self.shards.coder, run);
+            if !is_derived || self.shards.is_impaired(run.shard) {
+                metrics::counter!(DECODED_BYTES_TOTAL).increment(piece.len() as u64);
+                if !std::mem::replace(&mut self.is_degraded, true) {
+                    metrics::counter!(READS_DEGRADED_TOTAL).increment(1);
+                }
             }
-            decode(self.shards.coder, run).await?
+            piece
         };
+        if let Some(replay) = &run.replay {
+            replay.unbounded_send(piece.clone()).expect("the last run keeps its streams until it begins");
+        }
         run.range.first += piece.len() as u64;
         run.streams.retain(|stream| stream.last >= run.range.first);
         if run.range.first > run.range.last {
@@ -140,6 +160,8 @@ impl Shards {
             tokio::select! {
                 biased;
                 (at, result) = run.receive() => match result {
+                    // A replay says nothing about its shard's node.
+                    Ok(()) if matches!(self.states[run.streams[at].number], ShardState::Failed(_)) => {}
                     Ok(()) => self.states[run.streams[at].number] = ShardState::Usable,
                     Err(error) => self.on_failure(run.streams.remove(at).number, error),
                 },
@@ -181,18 +203,50 @@ impl Shards {
         }
     }
 
-    /// Opens a later run's own shard if it is on a sound disk of this process, so that the disks read side by side. A stream from
-    /// another process would occupy its connection's window meanwhile.
-    fn open_early(&self, run: &Run) -> Option<ShardStream> {
-        let (context, shard) = (&self.context, self.record.shards[run.shard]);
-        if !context.nodes.is_near(shard.node)
-            || context.nodes.seems_down(&self.view, shard.node)
-            || context.slow.is_failing(shard.node)
+    /// Gives the last run a local parity shard and replays of all other runs, if that saves fetching it. Returns their memory.
+    fn derive_last(&self, runs: &mut [Run]) -> Option<OwnedSemaphorePermit> {
+        let (data, (last, earlier)) = (self.coder.data(), runs.split_last_mut()?);
+        let has_all_others = earlier.len() + 1 == data && earlier.iter().all(|run| run.range.first == 0);
+        let is_worthwhile =
+            data <= DERIVING_DATA_MAX && last.range.length() >= self.record.payload_length() / 2;
+        if !is_worthwhile || !has_all_others || self.is_local(last.shard) {
+            return None;
+        }
+        let parity = (data..self.coder.width()).find(|number| self.is_local(*number))?;
+        let kept = u32::try_from(earlier.iter().map(|run| run.range.length()).sum::<u64>()).ok()?;
+        let memory = Arc::clone(&self.context.decode_ahead).try_acquire_many_owned(kept).ok()?;
+        last.streams.push(self.open_early(last, parity)?);
+        for run in earlier {
+            let (sender, stream) = ShardStream::replay(run.shard, last.range.last);
+            run.replay = Some(sender);
+            last.streams.push(stream);
+        }
+        Some(memory)
+    }
+
+    /// Whether the shard is on a sound disk of this process.
+    fn is_local(&self, number: usize) -> bool {
+        self.context.nodes.is_near(self.record.shards[number].node) && !self.is_impaired(number)
+    }
+
+    /// Whether the shard or its node is known to be slow or failing.
+    fn is_impaired(&self, number: usize) -> bool {
+        let (context, node) = (&self.context, self.record.shards[number].node);
+        self.states[number] != ShardState::Usable
+            || context.nodes.seems_down(&self.view, node)
+            || context.slow.is_failing(node)
+    }
+
+    /// Opens a shard for a later run if it is local, so that the disks read side by side. A stream from another process would
+    /// occupy its connection's window meanwhile.
+    fn open_early(&self, run: &Run, number: usize) -> Option<ShardStream> {
+        let (context, shard) = (&self.context, self.record.shards[number]);
+        if !self.is_local(number)
             || context.decode_ahead.available_permits() <= context.options.decode_ahead_bytes / 2
         {
             return None;
         }
-        ShardStream::open(context, &self.view, run.shard, shard, run.range, Some(self.reserve(run)?)).ok()
+        ShardStream::open(context, &self.view, number, shard, run.range, Some(self.reserve(run)?)).ok()
     }
 
     /// Memory for one stream of the run, if the budget has it.
@@ -284,20 +338,13 @@ impl Run {
     }
 }
 
-/// Decodes as many bytes as all of the run's k streams have.
-async fn decode(coder: Coder, run: &mut Run) -> Result<Bytes, StorageError> {
+/// Decodes as many bytes as all of the run's k streams have. For one piece, that is cheaper than a hand-over to another thread.
+fn decode(coder: Coder, run: &mut Run) -> Bytes {
     let length = run.streams.iter().map(|stream| stream.buffered.len()).min().unwrap_or(0);
     let inputs: Vec<(usize, Bytes)> =
         run.streams.iter_mut().map(|stream| (stream.number, stream.buffered.split_to(length))).collect();
-    let wanted = run.shard;
-    let decoding = esker_env::spawn_blocking(move || {
-        let sources: Vec<_> = inputs.iter().map(|(number, bytes)| (*number, &bytes[..])).collect();
-        let mut bytes = vec![0; length];
-        coder
-            .reconstruct(&sources, &mut [(wanted, &mut bytes[..])])
-            .expect("k distinct shards of one length");
-        Bytes::from(bytes)
-    });
-    metrics::counter!(DECODED_BYTES_TOTAL).increment(length as u64);
-    Ok(decoding.await?)
+    let sources: Vec<_> = inputs.iter().map(|(number, bytes)| (*number, &bytes[..])).collect();
+    let mut bytes = Buffer::take(length);
+    coder.reconstruct(&sources, &mut [(run.shard, &mut bytes[..])]).expect("k distinct shards of one length");
+    bytes.freeze()
 }

@@ -111,6 +111,56 @@ async fn decoding_prefers_the_other_disks_of_this_process() {
     assert_eq!([7, 8, 9].map(|node| world.node(node).seen(Call::Get).begun), [1, 0, 1]);
 }
 
+/// A blob whose first parity shard is on node 9, a disk of this process. Node 8 has its last data shard.
+async fn with_local_parity(code: &str, options: ReadOptions) -> CodedWorld {
+    let world = CodedWorld::reading_with(options).await;
+    for node in [9, 10] {
+        world.index.topology.change(|topology| topology.nodes.push(record(NodeId(node), NodeState::Active)));
+    }
+    let first_node = 9 - code.parse::<Code>().unwrap().data() as u64;
+    world.commit(blob(1), world.write_shards(info(), code, first_node));
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn local_parity_saves_fetching_the_last_data_shard() {
+    for code in ["1+2", "2+1", "3+2", "4+2"] {
+        let world = with_local_parity(code, ReadOptions::default()).await;
+        world.read_all(info()).await.unwrap();
+        world.read(info(), 0, LENGTH as u64 - 777).await.unwrap();
+        let data = code.parse::<Code>().unwrap().data();
+        assert_eq!((world.gets()[7], world.gets().iter().sum()), (0, 2 * (data - 1)), "{code}");
+        world.read(info(), 1, LENGTH as u64 - 1).await.unwrap();
+        assert_eq!(world.gets()[7], usize::from(data > 1), "{code} without its first byte");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn deriving_from_local_parity_survives_any_shard_that_fails_or_stalls() {
+    let faults = [0, 30_000].map(|at| [Fault::Fail(at, corrupt()), Fault::Stall(at), Fault::Short(at + 7)]);
+    for (code, nodes) in [("2+1", 7..=9), ("3+2", 6..=9)] {
+        for node in nodes {
+            for fault in faults.as_flattened().iter().chain([&Fault::Long]) {
+                let world = with_local_parity(code, ReadOptions::default()).await;
+                world.node(node).set(Call::Get, fault.clone());
+                let begun = Instant::now();
+                assert_eq!(world.read_all(info()).await, Ok(()), "{code}, node {node}: {fault:?}");
+                assert!(begun.elapsed() <= Duration::from_millis(100), "{code}, node {node}: {fault:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_memory_for_deriving_the_last_data_shard_is_fetched() {
+    let options = ReadOptions { decode_ahead_bytes: 2 * LENGTH, ..ReadOptions::default() };
+    let world = with_local_parity("2+1", options).await;
+    let paused = world.open(info()).await;
+    assert_eq!((world.read_all(info()).await, world.gets()[7]), (Ok(()), 1));
+    drop(paused);
+    assert_eq!((world.read_all(info()).await, world.gets()[7]), (Ok(()), 1));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_node_that_lost_to_a_hedge_is_decoded_around_until_it_is_prompt_again() {
     let world = CodedWorld::new().await;
