@@ -13,9 +13,10 @@ use esker_rpc::{BlobReader, Storage, StorageError};
 use esker_types::{BlobId, ByteRange, NodeId};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until};
@@ -37,8 +38,7 @@ pub(crate) struct ReadAttempt {
     /// The replica that is sending.
     current: Option<(NodeId, BlobReader)>,
     /// Replicas that were asked and have sent nothing yet.
-    asked: Vec<NodeId>,
-    first_pieces: FuturesUnordered<BoxFuture<'static, FirstPiece>>,
+    asked: Vec<(NodeId, BoxFuture<'static, FirstPiece>)>,
     /// Nodes that don't have the blob. This is damage if another node has it.
     missing: Vec<NodeId>,
     errors: Vec<StorageError>,
@@ -84,7 +84,6 @@ impl ReadAttempt {
             candidates: VecDeque::new(),
             current: None,
             asked: Vec::new(),
-            first_pieces: FuturesUnordered::new(),
             missing: Vec::new(),
             errors: Vec::new(),
             placement: PlacementLookup::Cached,
@@ -141,10 +140,14 @@ impl ReadAttempt {
                 None => std::future::pending().await,
             }
         };
+        let first = poll_fn(|cx| {
+            let mut answers = self.asked.iter_mut().map(|(_, first)| first.as_mut().poll(cx));
+            answers.find(Poll::is_ready).unwrap_or(Poll::Pending)
+        });
         tokio::select! {
             biased;
             piece = current => Event::Piece(piece),
-            Some(first) = self.first_pieces.next() => Event::FirstPiece(first),
+            first = first => Event::FirstPiece(first),
             () = sleep_until(slow_at), if may_hedge => Event::Slow,
             () = sleep_until(stalled_at) => Event::Stalled,
         }
@@ -160,8 +163,7 @@ impl ReadAttempt {
             match self.context.nodes.get(&self.view, node) {
                 Ok(storage) => {
                     let range = ByteRange { first: self.next_byte, last: self.last_byte };
-                    self.asked.push(node);
-                    self.first_pieces.push(Box::pin(first_piece(node, storage, self.blob, range, hedge)));
+                    self.asked.push((node, Box::pin(first_piece(node, storage, self.blob, range, hedge))));
                     return true;
                 }
                 Err(error) => self.errors.push(error),
@@ -184,7 +186,7 @@ impl ReadAttempt {
     }
 
     fn on_first_piece(&mut self, first: FirstPiece) -> Option<Bytes> {
-        self.asked.retain(|node| *node != first.node);
+        self.asked.retain(|(node, _)| *node != first.node);
         match first.result {
             Ok((piece, reader)) => {
                 self.context.nodes.health().answered(first.node);
@@ -209,9 +211,8 @@ impl ReadAttempt {
         }
         self.next_byte += piece.len() as u64;
         // The others were slow, not wrong, but they would send bytes that are no longer needed.
-        self.first_pieces.clear();
         let slower = self.current.take().map(|(node, _)| node);
-        self.candidates.extend(slower.into_iter().chain(self.asked.drain(..)));
+        self.candidates.extend(slower.into_iter().chain(self.asked.drain(..).map(|(node, _)| node)));
         self.current = (self.next_byte <= self.last_byte).then_some((node, reader));
         for node in self.missing.drain(..) {
             self.context.damage.report(Damage { node, blob: self.blob });
@@ -234,9 +235,9 @@ impl ReadAttempt {
 
     /// Gives up the replicas that were asked and have sent nothing for too long.
     fn give_up_silent(&mut self) {
-        self.first_pieces.clear();
         let current = self.current.take().map(|(node, _)| node);
-        let silent: Vec<NodeId> = current.into_iter().chain(self.asked.drain(..)).collect();
+        let silent: Vec<NodeId> =
+            current.into_iter().chain(self.asked.drain(..).map(|(node, _)| node)).collect();
         for node in silent {
             self.on_failure(node, StorageError::Unavailable(format!("node {node} sent nothing in time")));
         }

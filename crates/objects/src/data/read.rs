@@ -105,10 +105,11 @@ impl ObjectReader {
                 .map(move |(info, range)| (info, range, streams.get(&info.blob.data).cloned())),
         );
         let opening = async move {
+            let (info, part, stream) = rest.next().ok_or(StorageError::OutOfRange)?;
+            let opened = get(Arc::clone(&storage), info, part, stream).await;
+            let current = Some(Blob::opened(info.blob, part.length(), opened)?);
             let next = open_next(&storage, &mut rest);
-            let mut reader = ObjectReader(Source::Blobs { storage, current: None, next, rest });
-            reader.advance().await?;
-            Ok(reader)
+            Ok(ObjectReader(Source::Blobs { storage, current, next, rest }))
         };
         observer::stage(Stage::Read, opening).await
     }
@@ -142,9 +143,7 @@ impl ObjectReader {
         *current = None;
         if let Some((id, remaining, opening)) = next.take() {
             let opened = opening.await.map_err(StorageError::from)?;
-            let opened = opened.inspect_err(|error| tracing::info!(?id, %error, "cannot read a blob"));
-            let reader = opened.map_err(ReadError::of(id))?;
-            *current = Some(Blob { id, reader, remaining });
+            *current = Some(Blob::opened(id, remaining, opened)?);
             *next = open_next(storage, rest);
         }
         Ok(())
@@ -152,6 +151,15 @@ impl ObjectReader {
 }
 
 impl Blob {
+    fn opened(
+        id: BlobId,
+        remaining: u64,
+        opened: Result<BlobReader, StorageError>,
+    ) -> Result<Blob, ReadError> {
+        let opened = opened.inspect_err(|error| tracing::info!(?id, %error, "cannot read a blob"));
+        Ok(Blob { id, reader: opened.map_err(ReadError::of(id))?, remaining })
+    }
+
     async fn next(&mut self) -> Result<Bytes, StorageError> {
         let id = self.id;
         let piece = match self.reader.next().await {
@@ -179,15 +187,20 @@ pub(super) fn slice(bytes: &Bytes, range: ByteRange) -> Result<Bytes, StorageErr
 
 fn open_next(storage: &Arc<dyn BlobStore>, rest: &mut BlobRanges) -> Option<(BlobId, u64, Opening)> {
     let (info, range, stream) = rest.next()?;
-    let storage = Arc::clone(storage);
-    let get = async move {
-        match stream {
-            None => storage.get(info, range).await,
-            Some(stream) => Box::pin(stream.get(storage, info.blob, range)).await,
-        }
-    };
-    let opening = tokio::spawn(get.in_current_span());
+    let opening = tokio::spawn(get(Arc::clone(storage), info, range, stream).in_current_span());
     Some((info.blob, range.length(), AbortOnDropHandle::new(opening)))
+}
+
+async fn get(
+    storage: Arc<dyn BlobStore>,
+    info: BlobInfo,
+    range: ByteRange,
+    stream: Option<Stream>,
+) -> Result<BlobReader, StorageError> {
+    match stream {
+        None => storage.get(info, range).await,
+        Some(stream) => Box::pin(stream.get(storage, info.blob, range)).await,
+    }
 }
 
 #[cfg(test)]
