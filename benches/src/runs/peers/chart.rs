@@ -25,7 +25,7 @@ impl Report {
             format!(r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13">"#),
             r##"<rect width="100%" height="100%" fill="#fff"/>"##.to_owned(),
             r#"<text x="12" y="24" font-weight="bold" font-size="15">Requests a second: Esker ÷ best other store</text>"#.to_owned(),
-            format!(r##"<text x="12" y="{}" fill="#555">Logarithmic scale. Orange rows are lost.</text>"##, bottom + 22.0),
+            format!(r##"<text x="12" y="{}" fill="#555">Logarithmic scale, cut off at 0.25 and 9. Orange rows are lost. Except on one node by HTTP, the only other store is MinIO.</text>"##, bottom + 22.0),
         ];
         [frame, http, https].concat().join("\n") + "\n</svg>\n"
     }
@@ -54,12 +54,13 @@ impl Report {
 }
 
 fn bar(row: &Comparison, axis: f64, y: f64) -> Option<String> {
-    let lead = row.lead(row.figures.first()?)?;
+    let esker = row.figures.first()?;
+    let (lead, remark) = (row.lead(esker)?, if esker.is_partly_uncoded() { ", uncoded" } else { "" });
     let end = axis + DOUBLING * lead.log2().clamp(-2.0, 3.2);
     let colour = if lead < 1.0 { "#d9730d" } else { "#2b6cb0" };
     let (middle, label) = (y + ROW / 2.0, end.max(axis) + 5.0);
     Some(format!(
-        r#"<path d="M{axis} {middle}H{end:.0}" stroke="{colour}" stroke-width="15"/><text x="{label:.0}" y="{}">{lead:.2} ×</text>"#,
+        r#"<path d="M{axis} {middle}H{end:.0}" stroke="{colour}" stroke-width="15"/><text x="{label:.0}" y="{}">{lead:.2} ×{remark}</text>"#,
         y + 15.0
     ))
 }

@@ -109,7 +109,9 @@ impl Load {
         for store in stores {
             self.prepare(cx, store, &bodies).await.map_err(|error| store.failed(&error))?;
             store.reset_memory_peak()?;
-            before.push((store.disk_bytes()?, store.bodies.get()));
+            // GETs read what was stored before them.
+            let uploads = if self.request == Request::Put { self.uploads(store).await? } else { (0.0, 0.0) };
+            before.push((store.disk_bytes()?, store.bodies.get(), uploads));
         }
         let mut series = vec![Series::default(); stores.len()];
         let mut limits: Vec<_> =
@@ -132,9 +134,10 @@ impl Load {
             stores[0].flush()?;
         }
         let mut figures = Vec::new();
-        for ((store, series), (disk_bytes, sent)) in stores.iter().zip(series).zip(before) {
+        for ((store, series), (disk_bytes, sent, earlier)) in stores.iter().zip(series).zip(before) {
             let stored_bytes = (store.bodies.get() - sent) as f64 * self.size as f64;
             let added_bytes = store.disk_bytes()? - disk_bytes;
+            let (codable, uncoded) = self.uploads(store).await?;
             figures.push(Figures {
                 store: store.name,
                 role: store.role,
@@ -142,10 +145,14 @@ impl Load {
                 target: self.target(setup, store.role),
                 memory_bytes: store.memory_peak_bytes()?,
                 disk_per_byte: (self.request == Request::Put).then(|| added_bytes / stored_bytes),
-                uncoded_share: if self.size >= MIB { store.uncoded_share().await? } else { 0.0 },
+                uncoded_share: (uncoded - earlier.1) / f64::max(codable - earlier.0, 1.0),
             });
         }
         Ok(Comparison { setup, load: self.to_string(), size: self.size, figures, limits })
+    }
+
+    async fn uploads(&self, store: &Store) -> Result<(f64, f64), RunError> {
+        if self.size >= MIB { store.codable_and_uncoded().await } else { Ok((0.0, 0.0)) }
     }
 
     fn limits(&self, layout: Layout) -> &'static [Limit] {
@@ -186,6 +193,14 @@ impl Load {
         }
         let get = |number| Call::get(read_path(number));
         store.subject(Work::new(&get)).run(self.clients, each_once).await?;
+        if self.request == Request::Get && self.size >= MIB {
+            // Each node may prefer other shards or replicas, and may cache only what is read twice.
+            for node in store.processes.iter().chain(&store.processes) {
+                let mut reader = store.subject(Work::new(&get));
+                reader.processes = vec![node];
+                reader.run(self.clients, each_once).await?;
+            }
+        }
         if matches!(self.request, Request::List | Request::UncachedList) {
             let page = store.call(&store.processes[0], &first_page(), &[200]).await?;
             let (keys, expected) = (page.elements("Key").len() as u64, self.objects(cx).min(PAGE_KEYS));

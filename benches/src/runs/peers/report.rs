@@ -48,6 +48,12 @@ pub(super) struct Figures {
     pub(super) uncoded_share: f64,
 }
 
+impl Figures {
+    pub(super) fn is_partly_uncoded(&self) -> bool {
+        self.uncoded_share >= 0.01
+    }
+}
+
 impl Comparison {
     /// A store's rate over that of the best peer; none for a peer, and without peers.
     pub(super) fn lead(&self, of: &Figures) -> Option<f64> {
@@ -57,7 +63,7 @@ impl Comparison {
 
     fn rate(&self, of: &Figures) -> String {
         match self.size as f64 / MIB {
-            mebibytes if of.uncoded_share >= 0.01 => format!(
+            mebibytes if of.is_partly_uncoded() => format!(
                 "{} MiB/s ({:.0} % uncoded)",
                 grouped(of.series.rate() * mebibytes),
                 100.0 * of.uncoded_share

@@ -215,14 +215,14 @@ impl Store {
         sizes.filter(|size| (bytes..bytes * 1.25).contains(size)).count()
     }
 
-    /// The share of all uploads so far that Esker should have coded, but replicated. It does so when it is overloaded.
-    pub(super) async fn uncoded_share(&self) -> Result<f64, RunError> {
+    /// The bytes so far that Esker should have coded, and those of them that it replicated because it was overloaded.
+    pub(super) async fn codable_and_uncoded(&self) -> Result<(f64, f64), RunError> {
         let (mut coded, mut uncoded) = (0.0, 0.0);
         for node in self.processes.iter().filter(|_| self.role != Role::Peer) {
             coded += metric(node, CODED_ON_ARRIVAL).await?;
             uncoded += metric(node, FALLEN_BACK).await?;
         }
-        Ok(uncoded / f64::max(coded + uncoded, 1.0))
+        Ok((coded + uncoded, uncoded))
     }
 
     /// Names this store in an error.
