@@ -127,7 +127,7 @@ async fn beside_peers(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Err
         peers::compare(cx, args.disks(), |name| args.chooses(name), |name| eprintln!("{name}")).await?;
     if report.is_empty() {
         return Err(format!(
-            "no load's name contains {:?}; try 'six disks', 'HTTPS+PUT 16 MiB', spinning, mixed or start",
+            "no load's name contains {:?}; try 'six disks', 'HTTPS+PUT 16 MiB', spinning, mixed, memory or start",
             args.filters
         )
         .into());

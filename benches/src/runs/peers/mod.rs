@@ -5,6 +5,7 @@ mod chart;
 mod isolation;
 mod limits;
 mod loads;
+mod memory;
 mod mixed;
 mod others;
 mod report;
@@ -65,9 +66,13 @@ pub async fn compare(
             report.mixed.push(mixed::measure(cx, &store).await.map_err(|error| store.failed(&error))?);
         }
     }
+    if chosen("memory") {
+        progress("memory");
+        report.remarks.push(memory::measure(cx).await?);
+    }
     if chosen("start") && peers.contains(&Peer::Minio) {
         progress("start");
-        report.start = start::measure(cx).await?;
+        report.remarks.push(start::measure(cx).await?);
     }
     Ok(report)
 }

@@ -17,8 +17,8 @@ pub struct Report {
     pub(super) versions: Vec<(&'static str, Option<String>)>,
     pub(super) comparisons: Vec<Comparison>,
     pub(super) mixed: Vec<Mixed>,
-    /// Empty unless starts were timed.
-    pub(super) start: String,
+    /// Paragraphs for the results that need no table.
+    pub(super) remarks: Vec<String>,
 }
 
 /// All stores under one load.
@@ -120,7 +120,7 @@ impl Comparison {
 impl Report {
     /// Whether nothing was measured.
     pub fn is_empty(&self) -> bool {
-        self.comparisons.is_empty() && self.mixed.is_empty() && self.start.is_empty()
+        self.comparisons.is_empty() && self.mixed.is_empty() && self.remarks.is_empty()
     }
 
     /// All tables.
@@ -136,7 +136,7 @@ impl Report {
         sections.extend(Setup::ALL.map(|setup| self.rates(setup)));
         sections.extend(is_spinning.then(spinning::caveat));
         sections.push(table(&["Esker ÷ baseline", "rate", "CPU per request", "p99"], changes));
-        sections.extend([self.tails(), self.start.clone(), self.costs()]);
+        sections.extend([self.tails(), self.remarks.join("\n"), self.costs()]);
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
@@ -235,7 +235,7 @@ pub(super) mod tests {
             versions: vec![("SeaweedFS", None)],
             comparisons: vec![comparison],
             mixed: Vec::new(),
-            start: String::new(),
+            remarks: Vec::new(),
         }
     }
 
