@@ -67,6 +67,9 @@ pub struct AppliedFiles {
     claim: Option<FileClaim>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_partial: bool,
+    /// Counts the claims so far. An attempt that fails may have changed the store, and would otherwise leave the row as it was.
+    #[serde(default)]
+    attempts: u64,
 }
 
 impl AppliedFiles {
@@ -81,7 +84,7 @@ impl AppliedFiles {
     }
 
     /// Whether a file was begun, and may still change the store.
-    pub fn has_unfinished(&self) -> bool {
+    fn has_unfinished(&self) -> bool {
         !self.unfinished.is_empty()
     }
 
@@ -129,6 +132,7 @@ impl AppliedFiles {
         }
         let renewals = self.claim.as_ref().map_or(0, |claim| claim.renewals.wrapping_add(1));
         self.claim = Some(FileClaim { start: start.id, node: start.node.clone(), renewals });
+        self.attempts = self.attempts.wrapping_add(1);
         FileStep::Apply
     }
 
@@ -153,9 +157,13 @@ impl AppliedFiles {
         self.is_claimed_by(start).then(|| self.settle(is_partial)).is_some()
     }
 
-    /// Records that the store was found to match this file.
-    pub fn confirm(&mut self, file: &str) {
+    /// Records that the store matched this file while the row was as `compared`. False if another file may have changed it since.
+    pub fn confirm(&mut self, file: &str, compared: &AppliedFiles) -> bool {
+        if self.has_unfinished() || self != compared {
+            return false;
+        }
         self.is_partial &= self.settled.last().is_none_or(|last| last != file);
+        true
     }
 
     fn settle(&mut self, is_partial: bool) {

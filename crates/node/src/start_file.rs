@@ -86,8 +86,9 @@ pub async fn apply<F: Declared>(
 }
 
 /// Records that the store has come to match the file, so that later starts don't call it [partial](Outcome::Partial).
-pub async fn confirm(identities: &Identities, start: &FileStart) {
-    update(identities, |files| files.confirm(&start.file)).await;
+/// False if the comparison, which began with the row as `compared`, may be outdated.
+pub async fn confirm(identities: &Identities, start: &FileStart, compared: &AppliedFiles) -> bool {
+    update(identities, |files| files.confirm(&start.file, compared)).await
 }
 
 /// A file that has no plan is not recorded. Otherwise undoing a typo would count as a change, and revert all drift.

@@ -81,10 +81,13 @@ fn the_rows_keep_their_format() {
     let mut files = AppliedFiles::default();
     run(&mut files, &start(1, "a"));
     files.begin(&start(2, "b"), None);
-    let row = r#"{"version":1,"settled":["a"],"unfinished":["b"],"nodes":["n2"],"claim":{"start":2,"node":"n2","renewals":0}}"#;
+    let row = r#"{"version":1,"settled":["a"],"unfinished":["b"],"nodes":["n2"],"claim":{"start":2,"node":"n2","renewals":0},"attempts":2}"#;
     assert_eq!(files.row(), ("applied-files/all".to_owned(), Some(row.into())));
     world.directory.apply(3, [files.row()]).unwrap();
     assert_eq!(*world.directory.applied_files(), files);
+    let without_count = row.replace(r#","attempts":2"#, "");
+    world.directory.apply(4, [(files.row().0, Some(without_count.into()))]).unwrap();
+    assert!(world.directory.applied_files().is_claimed_by(StartId(2)));
 }
 
 fn start(node: u64, file: &str) -> FileStart {
@@ -140,6 +143,26 @@ fn going_back_from_an_unfinished_file_applies_nothing() {
     assert_eq!(run(files, &start(2, "b")), FileStep::Outdated);
     assert_eq!(run(files, &start(1, "b")), FileStep::Apply);
     assert!(!files.is_partial());
+}
+
+#[test]
+fn a_match_is_not_confirmed_if_another_file_was_tried_since_the_comparison() {
+    let (files, other) = (&mut AppliedFiles::default(), start(1, "b"));
+    let fail = |files: &mut AppliedFiles| {
+        let before = files.clone().without_renewals();
+        assert!(files.begin(&other, None) == FileStep::Apply && files.release(other.id));
+        assert_ne!(files.clone().without_renewals(), before, "each attempt shows in the row");
+    };
+    run(files, &start(1, "a"));
+    fail(files);
+    fail(files);
+    assert!(!files.confirm("a", &files.clone()), "the other file is unfinished");
+    run(files, &start(1, "a"));
+    let compared = files.clone();
+    fail(files);
+    run(files, &start(1, "a"));
+    assert!(!files.confirm("a", &compared) && files.is_partial());
+    assert!(files.confirm("a", &files.clone()) && !files.is_partial());
 }
 
 #[test]

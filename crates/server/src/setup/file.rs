@@ -123,7 +123,7 @@ impl StartFile {
                 show(matches!(matches, Ok(true)));
             }
             match matches {
-                Ok(true) if !before.has_unfinished() && files() == before => break,
+                Ok(true) if start_file::confirm(&self.root.identities, &self.start, &before).await => break,
                 Ok(true) => {}
                 Ok(false) => tracing::info!(
                     "the store is not known to match the file of --apply: it differs, or this node lacks a secret"
@@ -141,7 +141,6 @@ impl StartFile {
                 () = outdated => pauses = COMPARISONS,
             }
         }
-        start_file::confirm(&self.root.identities, &self.start).await;
         tracing::info!("the store now matches the file of --apply");
     }
 
