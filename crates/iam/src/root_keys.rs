@@ -4,13 +4,13 @@
 //! made.
 
 use crate::rows::{Format, Row, RowName, Seconds, read_base64, write_base64};
-use crate::seal::{IdentityKey, Purpose};
+use crate::seal::{IdentityKey, Opened, Purpose};
 use bytes::Bytes;
 use esker_types::{FormatLevel, Timestamp};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// Half of what a row can hold, and enough for some 300 pairs.
 const RETIRED_BYTES_MAX: usize = 64 << 10;
@@ -42,7 +42,7 @@ pub struct RootKey {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     until: Option<Seconds>,
     #[serde(skip)]
-    opened: Opened,
+    opened: Opened<(String, Arc<RootKeyDigest>)>,
 }
 
 /// Identifies a pair by its content and its id, so that keys which are set again after they ended count as another pair. It must
@@ -71,22 +71,6 @@ impl RootKeyDigest {
 impl fmt::Debug for RootKeyDigest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("RootKeyDigest(…)")
-    }
-}
-
-/// The secret key and the digest once they were needed, since each request needs them.
-#[derive(Clone, Default)]
-struct Opened(OnceLock<Option<(String, Arc<RootKeyDigest>)>>);
-
-impl fmt::Debug for Opened {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("…")
-    }
-}
-
-impl PartialEq for Opened {
-    fn eq(&self, _: &Opened) -> bool {
-        true
     }
 }
 
@@ -124,7 +108,7 @@ impl RootKey {
             let digest = RootKeyDigest::new(&self.id, &self.access_key, &secret);
             Some((secret, Arc::new(digest)))
         };
-        self.opened.0.get_or_init(open).as_ref().map(|(secret, digest)| (secret.as_str(), digest))
+        self.opened.get(key, open).map(|(secret, digest)| (secret.as_str(), digest))
     }
 
     /// When it ends, if another pair took its place.

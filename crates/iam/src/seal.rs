@@ -116,20 +116,36 @@ impl IdentityKey {
 }
 
 /// The secret of one row, kept once it has been opened: each request needs it, and opening derives a key.
-#[derive(Default)]
-pub(crate) struct OpenedSecret(OnceLock<(IdentityKey, Option<String>)>);
+#[derive(Clone)]
+pub(crate) struct Opened<T>(OnceLock<(IdentityKey, T)>);
 
-impl OpenedSecret {
-    /// The result of `open`, which is remembered for the first key only.
-    pub(crate) fn get(&self, key: &IdentityKey, open: impl Fn() -> Option<String>) -> Option<String> {
-        let (opened_by, secret) = self.0.get_or_init(|| (key.clone(), open()));
-        if opened_by.0 == key.0 { secret.clone() } else { open() }
+impl<T> Opened<T> {
+    /// The result of `open`. Once one key has succeeded, no other can.
+    pub(crate) fn get(&self, key: &IdentityKey, open: impl FnOnce() -> Option<T>) -> Option<&T> {
+        let (opened_by, secret) = match self.0.get() {
+            Some(known) => known,
+            None => open().map(|secret| self.0.get_or_init(|| (key.clone(), secret)))?,
+        };
+        (opened_by.0 == key.0).then_some(secret)
     }
 }
 
-impl fmt::Debug for OpenedSecret {
+impl<T> Default for Opened<T> {
+    fn default() -> Opened<T> {
+        Opened(OnceLock::new())
+    }
+}
+
+/// Rows are equal whether or not they were opened.
+impl<T> PartialEq for Opened<T> {
+    fn eq(&self, _: &Opened<T>) -> bool {
+        true
+    }
+}
+
+impl<T> fmt::Debug for Opened<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("OpenedSecret")
+        f.write_str("…")
     }
 }
 
@@ -149,10 +165,11 @@ mod tests {
 
     #[test]
     fn an_opened_secret_is_remembered_for_its_identity_key_alone() {
-        let (opened, key) = (OpenedSecret::default(), IdentityKey([1; 32]));
-        assert_eq!(opened.get(&key, || Some("secret".to_owned())).as_deref(), Some("secret"));
-        assert_eq!(opened.get(&IdentityKey([2; 32]), || None), None);
-        assert_eq!(opened.get(&key, || None).as_deref(), Some("secret"));
+        let (opened, key, other) = (Opened::default(), IdentityKey([1; 32]), IdentityKey([2; 32]));
+        assert_eq!(opened.get(&other, || None), None);
+        assert_eq!(opened.get(&key, || Some("secret")), Some(&"secret"));
+        assert_eq!(opened.get(&other, || None), None);
+        assert_eq!(opened.get(&key, || None), Some(&"secret"));
     }
 
     // access 57

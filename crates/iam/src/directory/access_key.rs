@@ -2,7 +2,7 @@
 
 use super::{Caller, Directory, Tables};
 use crate::rows::{EntityId, KeyRow, KeyStatus, KeyUse, Row, RowName};
-use crate::seal::{IdentityKey, OpenedSecret, Purpose};
+use crate::seal::{IdentityKey, Opened, Purpose};
 use bytes::Bytes;
 use esker_access::{MalformedPolicy, Policy, PolicyKind};
 use esker_types::Timestamp;
@@ -26,7 +26,7 @@ pub struct AccessKey {
     /// Every request needs it, so it is put together only once for each version of the directory. Versions share their
     /// keys, so it comes with the tables that it was derived from.
     caller: RwLock<(Weak<Tables>, Option<Arc<Caller>>)>,
-    opened: OpenedSecret,
+    opened: Opened<String>,
 }
 
 impl AccessKey {
@@ -38,7 +38,7 @@ impl AccessKey {
             row: Arc::new(row),
             policy: policy.map(Arc::new),
             caller: RwLock::default(),
-            opened: OpenedSecret::default(),
+            opened: Opened::default(),
         })
     }
 
@@ -70,6 +70,7 @@ impl AccessKey {
     pub fn secret(&self, key: &IdentityKey) -> Option<String> {
         self.opened
             .get(key, || String::from_utf8(key.open(Purpose::AccessKey, &self.id, &self.row.secret)?).ok())
+            .cloned()
     }
 
     /// Whether requests may be signed with it at this time: it is active, and if it is the key of a service, it hasn't expired.
