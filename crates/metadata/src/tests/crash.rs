@@ -4,10 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use esker_env::{Random, SeededRandom, SimDisk, SystemClock};
-use esker_kv::{Engine, MemoryEngine, Tombstones};
+use esker_kv::{Damage, Engine, MemoryEngine, Tombstones};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 
+use crate::rows::GroupRows;
 use crate::tests::forgetful::{self, ForgetfulEngine};
 use crate::tests::machine::Machine;
 use crate::tests::nodes::Cluster;
@@ -131,4 +132,19 @@ async fn three_nodes_that_all_lose_power_keep_every_acknowledged_write() {
     }
     assert_eq!(cluster.client(0).versions(bucket).await, acknowledged.len() as u64);
     cluster.shutdown().await;
+}
+
+/// A replay has no cache, so it could meet corrupt rows at every start.
+#[tokio::test]
+async fn a_lone_replica_with_corrupt_rows_never_has_to_replay_an_acknowledged_command() {
+    let engine = Arc::new(ForgetfulEngine::new(memory()));
+    let node = MetadataNode::start(components(SimDisk::new(), engine.clone()), alone()).await.unwrap();
+    let client = Client::of(&node);
+    let bucket = client.create_bucket("alpha").await;
+    let applied = |engine| GroupRows::open(engine, GROUP).unwrap().pointer().applied;
+    *engine.damage.lock().unwrap() = Some(Damage { description: "a block".into(), stops_compaction: false });
+    client.put(bucket, "key").await;
+    let acknowledged = applied(forgetful::copy(&*engine));
+    assert!(acknowledged.is_some() && applied(engine.as_of_last_sync()) == acknowledged);
+    node.kill().await;
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, mpsc};
 
 use bytes::Bytes;
 use esker_kv::{
-    Batch, Direction, Durability, Engine, KeyRange, Keyspace, KvError, MemoryEngine, Tombstones, View,
+    Batch, Damage, Direction, Durability, Engine, KeyRange, Keyspace, KvError, MemoryEngine, Tombstones, View,
 };
 use tokio::sync::watch;
 
@@ -15,6 +15,7 @@ pub(super) struct ForgetfulEngine {
     /// How many snapshots have begun to arrive.
     pub(super) snapshots: watch::Sender<u32>,
     pub(super) spare_bytes: Mutex<u64>,
+    pub(super) damage: Mutex<Option<Damage>>,
     gate: Mutex<Option<mpsc::Receiver<()>>>,
 }
 
@@ -26,6 +27,7 @@ impl ForgetfulEngine {
             synced,
             snapshots: watch::Sender::new(0),
             spare_bytes: Mutex::new(u64::MAX),
+            damage: Mutex::default(),
             gate: Mutex::default(),
         }
     }
@@ -100,6 +102,10 @@ impl Engine for ForgetfulEngine {
 
     fn compact(&self, keyspace: &Keyspace) -> Result<(), KvError> {
         self.inner.compact(keyspace)
+    }
+
+    fn damage(&self) -> Option<Damage> {
+        self.damage.lock().unwrap().clone()
     }
 
     fn spare_bytes(&self) -> u64 {

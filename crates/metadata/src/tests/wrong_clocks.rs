@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use esker_env::{Clock, SystemClock};
-use esker_index::command::{Command, RaiseLevel};
+use esker_index::command::{
+    Command, DeleteObject, Governance, PutBucketLock, PutRetention, PutVersioning, RaiseLevel,
+};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetGroupClock, GetGroupSummary};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, Proposal};
-use esker_types::{BucketId, FormatLevel, Timestamp};
+use esker_rpc::testing::sample;
+use esker_types::{BucketId, BucketLock, FormatLevel, Retention, RetentionMode, Timestamp, VersioningState};
 use tokio::time::Instant;
 
 use crate::tests::nodes::Cluster;
@@ -167,5 +170,34 @@ async fn a_jump_during_which_nothing_was_logged_makes_no_later_command_late() {
     cluster.clocks[0].set_ahead(0);
     write(&client, bucket, "afterwards").await;
     assert_right(group_time(&client).await, "the group's time");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_sees_a_retention_that_is_still_in_rafts_queue() {
+    let cluster = Cluster::alone(|_| ()).await;
+    let client = cluster.client(0);
+    client.done(RaiseLevel { level: FormatLevel::Five }.into()).await;
+    let bucket = client.create_bucket("alpha").await;
+    client.done(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into()).await;
+    client.done(PutBucketLock { bucket, lock: BucketLock { default: None } }.into()).await;
+    let (target, version) = (sample::target(bucket, "key"), client.put(bucket, "key").await.shown_id);
+    // It has ended by the group's time, but not by the clock once that is set back.
+    let until = Timestamp::from_millis(right_now().millis() - HOUR_MILLIS.cast_unsigned());
+    let retention = Some(Retention { mode: RetentionMode::Compliance, until });
+    let delete = DeleteObject { version: version.clone(), ..sample::delete(target.clone()) };
+    let retain = PutRetention { target, version, retention, governance: Governance::Bypassed };
+    let (group, deadline) = (client.0.group(GROUP).unwrap(), right_now().plus_millis(20_000));
+    let [retain, delete] = [retain.into(), delete.into()].map(|body| Command {
+        request: request(),
+        deadline,
+        proposed_at: Timestamp(0),
+        body,
+    });
+    let mut retaining = Box::pin(group.propose_here(&retain, retain.encode()));
+    let _ = futures::poll!(&mut retaining);
+    cluster.clocks[0].set_ahead(-3 * HOUR_MILLIS);
+    let deleted = group.propose_here(&delete, delete.encode()).await;
+    assert!(matches!(deleted, Ok(Err(Refusal::VersionLocked))));
     cluster.shutdown().await;
 }
