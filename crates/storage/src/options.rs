@@ -30,7 +30,7 @@ pub struct StorageOptions {
     /// How many writes of blobs run at once, each with a buffer of up to 2.5 MiB.
     /// A disk that hangs keeps no more threads than these and `reads_max` together.
     pub writes_max: usize,
-    /// How many sealed segment files stay open.
+    /// How many sealed segment files stay open. Direct IO gives each a second descriptor.
     pub open_files_max: usize,
     /// A put whose body takes longer than this is given up: it would keep its segment from being sealed.
     pub put_time_max: Duration,
@@ -104,7 +104,7 @@ impl Default for StorageOptions {
             buffer_bytes: 256 * MIB,
             reads_max: 64,
             writes_max: 4,
-            open_files_max: 128,
+            open_files_max: 64,
             put_time_max: Duration::from_secs(600),
             maintenance_bytes_per_second: 16 * MIB,
             rescue_bytes_per_second: 100 * MIB,
