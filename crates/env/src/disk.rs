@@ -49,6 +49,15 @@ pub trait Disk: Send + Sync + Debug {
     fn try_lock(&self, path: &Path) -> DiskResult<Option<DiskLock>>;
 }
 
+/// Where a write has put its bytes when it returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WrittenTo {
+    /// The system's cache.
+    Cache,
+    /// The device, which may have a cache of its own.
+    Device,
+}
+
 /// An open file. Reads and writes name their offset, so one handle serves any number of threads.
 pub trait DiskFile: Send + Sync + Debug {
     /// The path that the file was opened by.
@@ -87,7 +96,7 @@ pub trait DiskFile: Send + Sync + Debug {
 
     /// Like [`write_at`](Self::write_at), but bypasses the system's cache where it can, and is aligned like a
     /// [direct read](Self::read_direct_at). The bytes still need a sync.
-    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()>;
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<WrittenTo>;
 
     /// Starts reading a range into the system's cache.
     fn prefetch(&self, _range: Range<u64>) {}

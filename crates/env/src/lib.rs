@@ -33,7 +33,7 @@ pub use buffer::{Buffer, PAGE_BYTES};
 pub use clock::{Clock, ManualClock, SystemClock, process_cpu_time};
 pub use disk::{
     Allocation, DirEntry, Disk, DiskFile, DiskLock, DiskSpace, EntryKind, LockGuard, Metadata, OpenMode,
-    Permissions,
+    Permissions, WrittenTo,
 };
 pub use error::{DiskError, DiskOperation, DiskResult};
 pub use file_system::Margin;

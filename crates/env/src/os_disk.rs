@@ -3,7 +3,7 @@
 
 use crate::disk::{
     Allocation, DirEntry, Disk, DiskFile, DiskLock, DiskSpace, EntryKind, LockGuard, Metadata, OpenMode,
-    Permissions,
+    Permissions, WrittenTo,
 };
 use crate::error::{DiskError, DiskOperation, DiskResult};
 use crate::os;
@@ -254,14 +254,14 @@ impl DiskFile for OsFile {
         Ok(filled + self.read_at(&mut buffer[filled..], offset + filled as u64)?)
     }
 
-    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()> {
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<WrittenTo> {
         if let Some(result) = self.directly(|file| file.write_all_at(bytes, offset)) {
-            return self.at(DiskOperation::Write, result);
+            return self.at(DiskOperation::Write, result.map(|()| WrittenTo::Device));
         }
         self.write_at(bytes, offset)?;
         // Otherwise the disk would idle until the sync.
         os::start_writeback(&self.file, offset..offset + bytes.len() as u64);
-        Ok(())
+        Ok(WrittenTo::Cache)
     }
 
     fn prefetch(&self, range: Range<u64>) {
@@ -341,7 +341,7 @@ mod tests {
     fn direct_io_that_the_system_refuses_goes_through_the_cache() {
         let dir = tempfile::tempdir().unwrap();
         let file = OsDisk.open(&dir.path().join("file"), OpenMode::CreateNew(Permissions::Default)).unwrap();
-        file.write_direct_at(b"unaligned", 1).unwrap();
+        assert_eq!(file.write_direct_at(b"unaligned", 1).unwrap(), WrittenTo::Cache);
         let mut read = [0; 7];
         assert_eq!((file.read_direct_at(&mut read, 3).unwrap(), &read), (7, b"aligned"));
     }

@@ -13,7 +13,7 @@ use crate::options::StorageOptions;
 use crate::place::{Held, StoreParts};
 use crate::suspects::Suspects;
 use crate::telemetry;
-use esker_env::{Clock, Disk, DiskFile, DiskResult, Lookups, Random};
+use esker_env::{Clock, Disk, DiskFile, DiskResult, Lookups, Random, WrittenTo};
 use esker_rpc::{DiskState, StorageError};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -167,13 +167,16 @@ impl Core {
 
     /// `fdatasync`, timed. A failure retires the disk.
     pub(crate) fn sync_file(&self, file: &dyn DiskFile) -> Result<(), StorageError> {
-        self.timed(|| file.sync_data()).map_err(|error| self.retire(&error.to_string()))
+        self.timed(|| file.sync_data().map(|()| WrittenTo::Device))
+            .map_err(|error| self.retire(&error.to_string()))
     }
 
-    /// Measures a call that waits until the device has taken data.
-    pub(crate) fn timed(&self, call: impl FnOnce() -> DiskResult<()>) -> DiskResult<()> {
+    /// Measures a call if it waited for the device. Writes to the cache would make a slow disk look fast.
+    pub(crate) fn timed(&self, call: impl FnOnce() -> DiskResult<WrittenTo>) -> DiskResult<()> {
         let start = self.clock.monotonic();
-        call()?;
+        if call()? == WrittenTo::Cache {
+            return Ok(());
+        }
         let taken = self.clock.monotonic().saturating_sub(start);
         self.sync_seconds
             .get_or_init(|| metrics::histogram!(telemetry::FSYNC_SECONDS, "disk" => self.label.clone()))

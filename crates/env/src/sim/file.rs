@@ -4,7 +4,7 @@ use super::inode::{Change, Inode};
 use super::names::InodeId;
 use super::{SimDisk, State};
 use crate::buffer::PAGE_BYTES;
-use crate::disk::{Allocation, DiskFile, OpenMode};
+use crate::disk::{Allocation, DiskFile, OpenMode, WrittenTo};
 use crate::error::{DiskError, DiskOperation, DiskResult};
 use crate::random::Random as _;
 use std::io::{self, IoSlice};
@@ -140,12 +140,12 @@ impl DiskFile for SimFile {
         self.read_at(buffer, offset).inspect(|_| self.disk.lock().counters.direct_reads += 1)
     }
 
-    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()> {
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<WrittenTo> {
         assert_aligned(bytes, offset);
         self.disk.lock().counters.direct_writes += 1;
         self.evict(offset..offset + bytes.len() as u64);
         // The drive's own cache may lose or tear it like any other write.
-        self.write_at(bytes, offset)
+        self.write_at(bytes, offset).map(|()| WrittenTo::Device)
     }
 
     fn read_cached_at(&self, buffer: &mut [u8], offset: u64) -> bool {

@@ -3,7 +3,7 @@
 
 use esker_env::{
     Allocation, DirEntry, Disk, DiskError, DiskFile, DiskLock, DiskOperation, DiskResult, DiskSpace,
-    LockGuard, Metadata, OpenMode,
+    LockGuard, Metadata, OpenMode, WrittenTo,
 };
 use rustix::io::Errno;
 use std::error::Error as _;
@@ -138,7 +138,7 @@ impl DiskFile for Watched<Arc<dyn DiskFile>> {
         fn write_at(bytes: &[u8], offset: u64) -> DiskResult<()>;
         fn write_vectored_at(parts: &[IoSlice<'_>], offset: u64) -> DiskResult<()>;
         fn read_direct_at(buffer: &mut [u8], offset: u64) -> DiskResult<usize>;
-        fn write_direct_at(bytes: &[u8], offset: u64) -> DiskResult<()>;
+        fn write_direct_at(bytes: &[u8], offset: u64) -> DiskResult<WrittenTo>;
         fn len() -> DiskResult<u64>;
         fn allocated_bytes() -> DiskResult<u64>;
         fn truncate(len: u64) -> DiskResult<()>;

@@ -6,7 +6,7 @@
 
 use esker_env::{
     Allocation, DirEntry, Disk, DiskFile, DiskLock, DiskResult, DiskSpace, Metadata, OpenMode, Random,
-    SeededRandom, SimDisk,
+    SeededRandom, SimDisk, WrittenTo,
 };
 use esker_kv::{Batch, Durability, Engine, Keyspace, KvError, MemoryEngine, Op, View};
 use std::io::IoSlice;
@@ -280,7 +280,7 @@ impl DiskFile for CrashFile {
         self.1.read_direct_at(buffer, offset)
     }
 
-    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<()> {
+    fn write_direct_at(&self, bytes: &[u8], offset: u64) -> DiskResult<WrittenTo> {
         self.0.probe();
         self.1.write_direct_at(bytes, offset)
     }
