@@ -34,6 +34,7 @@ pub(crate) struct PutLimits {
     buffers: Arc<Semaphore>,
     /// One permit for each put that may hold further ones.
     runs: Arc<Semaphore>,
+    runs_max: usize,
     /// One permit for each thread that may write.
     writes: Arc<Semaphore>,
 }
@@ -42,7 +43,7 @@ impl PutLimits {
     pub(crate) fn new(options: &StorageOptions) -> PutLimits {
         let buffers = permits(usize::try_from(options.buffer_bytes).unwrap_or(usize::MAX) / FRAGMENT_BYTES);
         let runs = permits((buffers.available_permits() / HELD_MAX).min(RUNS_MAX));
-        PutLimits { buffers, runs, writes: permits(options.writes_max) }
+        PutLimits { buffers, runs_max: runs.available_permits(), runs, writes: permits(options.writes_max) }
     }
 
     /// Memory for a run, and when to stop waiting for it to fill.
@@ -184,7 +185,7 @@ impl Putter<'_> {
                     run.fragments.push(std::mem::take(&mut buffer));
                     if run.lease.is_none() {
                         // A second lease must not cost another put its first.
-                        if self.limits.runs.available_permits() <= RUNS_MAX / 2 {
+                        if self.limits.runs.available_permits() <= self.limits.runs_max / 2 {
                             write = Writer::Idle(write.wait().await?);
                         }
                         run.lease = self.limits.lease();

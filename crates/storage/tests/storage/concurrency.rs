@@ -154,15 +154,18 @@ fn reads_that_hang_leave_threads_to_others() {
     });
 }
 
+/// Longer than a run, so that one is written while the next arrives.
+const LONG_BYTES: u64 = 2_700_000;
+
 #[test]
 fn a_body_that_never_ends_is_given_up() {
     let (mut world, _) = World::simulated();
     world.options.put_time_max = Duration::from_millis(20);
     runtime().block_on(async {
         let (store, _) = world.open();
-        let endless = body(content(1, 300_000), 1000).chain(stream::pending()).boxed();
+        let endless = body(content(1, LONG_BYTES), 100_000).chain(stream::pending()).boxed();
         assert_eq!(store.put(blob(1), FENCE, endless).await, Err(StorageError::Aborted));
-        assert_eq!(read_all(&store, blob(1), 300_000).await, Err(StorageError::NotFound));
+        assert_eq!(read_all(&store, blob(1), LONG_BYTES).await, Err(StorageError::NotFound));
     });
 }
 
@@ -184,12 +187,14 @@ fn puts_of_one_name_at_once_all_succeed_and_leave_one_blob() {
 
 #[test]
 fn dropping_puts_at_any_moment_leaves_whole_blobs_or_none_even_after_a_rebuild() {
-    let (world, _) = World::simulated();
+    let (mut world, _) = World::simulated();
+    world.options.buffer_bytes = 32 << 20;
+    let length_of = |number: u64| number + if number % 7 == 3 { LONG_BYTES } else { 300_000 };
     runtime().block_on(async {
         let store = Arc::new(world.open().0);
         let mut kept = Vec::new();
         for number in 0..200_u64 {
-            let length = 300_000 + number;
+            let length = length_of(number);
             let task = {
                 let store = store.clone();
                 tokio::spawn(async move { put(&store, number, length).await })
@@ -215,8 +220,8 @@ fn dropping_puts_at_any_moment_leaves_whole_blobs_or_none_even_after_a_rebuild()
             let (store, _) = open(&world);
             assert_eq!(list(&store).await.as_ref(), Ok(&left));
             for number in 0..200 {
-                let bytes = read_all(&store, blob(number), 300_000 + number).await;
-                let whole = bytes.as_deref() == Ok(&content(number, 300_000 + number)[..]);
+                let bytes = read_all(&store, blob(number), length_of(number)).await;
+                let whole = bytes.as_deref() == Ok(&content(number, length_of(number))[..]);
                 assert_eq!(whole, names.contains(&blob(number)), "blob {number}");
                 assert!(whole || bytes == Err(StorageError::NotFound), "blob {number}");
             }

@@ -6,6 +6,8 @@ use esker_env::{
 };
 use esker_rpc::{Storage, StorageError};
 use esker_storage::contract::{FENCE, blob, body, content, read_all};
+use esker_storage::format::Record;
+use esker_storage::format::record::{HEADER_BYTES, checksum_bytes};
 use esker_storage::{SegmentStore, StorageOptions, decode_records};
 use esker_types::ByteRange;
 use futures::{TryStreamExt as _, future::join_all};
@@ -99,6 +101,13 @@ async fn concurrent_small_puts_share_a_write_that_is_padded_with_zeros() {
     let image = read_file(&disk, &world.segment_files()[0], 1 << 30).unwrap().unwrap();
     let decoded = decode_records(&image).unwrap();
     assert_eq!((decoded.records.len(), decoded.skipped_bytes), (8, 0));
+    for (entry, _) in decoded.records {
+        let Record::Fragment(fragment) = entry.record else { panic!("nothing was deleted") };
+        let length = u64::from(fragment.length);
+        let [start, end] = [HEADER_BYTES as u64 + checksum_bytes(length) + length, entry.record.bytes()]
+            .map(|at| usize::try_from(entry.offset + at).unwrap());
+        assert!(image[start..end].iter().all(|byte| *byte == 0), "the pool's old bytes follow {fragment:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

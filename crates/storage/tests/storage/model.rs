@@ -24,7 +24,7 @@ enum Step {
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let length = prop_oneof![0..2000_u64, 60_000..70_000_u64, 250_000..300_000_u64];
+    let length = prop_oneof![3 => 0..2000_u64, 3 => 60_000..70_000_u64, 2 => 250_000..300_000_u64, 1 => 580_000..620_000_u64];
     let step = prop_oneof![
         8 => (0..12_u64, length).prop_map(|(number, length)| Step::Put { number, length }),
         5 => (0..12_u64).prop_map(Step::Delete),

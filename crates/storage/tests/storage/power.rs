@@ -58,7 +58,8 @@ async fn workload(
         let length = length_of(number);
         match random.below(12) {
             0 => {
-                let cut = content(number, length / 2);
+                // Some are aborted with a run on its way to the disk.
+                let cut = content(number, if number % 2 == 0 { length / 2 } else { 2_400_000 });
                 let aborted = body(cut, 70_000).chain(stream::iter([Err(BodyAborted)])).boxed();
                 assert_eq!(store.put(blob(number), FENCE, aborted).await, Err(StorageError::Aborted));
                 history.lock().unwrap().fates.entry(number).or_default().push(Fate::GivenUp);
