@@ -123,7 +123,7 @@ pub struct StorageUsage {
     pub blobs: u64,
     /// Their bytes.
     pub live_bytes: u64,
-    /// Bytes in segments that are not live: deleted, and not yet given back to the disk.
+    /// Bytes in segments that are not live: padding, and what is deleted but not yet given back to the disk.
     pub dead_bytes: u64,
     /// What scrubbing has come to.
     pub scrubbed: Scrubbed,

@@ -1,6 +1,6 @@
 //! Writes zeros ahead of small frames.
 //!
-//! The first write to a reserved block also changes the file's extent tree, which doubles the time of a small sync. So while
+//! The first write to a reserved block also changes the file's extent tree, which makes a small sync slower. So while
 //! frames are small, one of them now and then initialises the blocks of many that follow. A recycled segment needs none of
 //! that, and a copy-on-write file system gains nothing.
 

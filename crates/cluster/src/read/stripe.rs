@@ -28,7 +28,7 @@ use tokio::time::{Instant, sleep_until};
 /// The next run is opened when the current one has at most this left, one stream's window. Any earlier, a slow client would
 /// keep its streams full for long, also in the blob that its reader has opened ahead.
 const OPEN_AHEAD_BYTES: u64 = 512 << 10;
-/// The most that a stream holds while its client pauses: its window, and two pieces.
+/// The most that a stream holds while its client pauses: its window, and two pieces. A local disk's read-ahead has its own bound.
 const STREAM_BYTES_MAX: u32 = 1 << 20;
 /// A block of storage. Up to 15 streams of this length hold no more than one of any length.
 const STEP_BYTES: u64 = 64 << 10;

@@ -22,7 +22,8 @@ const ROUND_BYTES: usize = 64 << 10;
 const BACKLOG_BYTES_TOTAL: usize = 32 << 20;
 const BACKLOG_BYTES_MIN: usize = 512 << 10;
 const BACKLOG_BYTES_MAX: usize = 8 << 20;
-/// What a complete body may keep for others to take along. If none does, that delays its reply by 2 ms.
+/// What a complete body may keep for others to take along. If none does, that delays its reply by 2 ms. Beside a stalled
+/// upload, a body may already have half of its limit waiting when it becomes complete.
 const DEFERRED_BYTES_MAX: usize = 1 << 20;
 
 /// The backlogs of all bodies.
