@@ -103,10 +103,18 @@ pub struct Feed<'a> {
     pub bytes: &'a [u8],
 }
 
+/// Whether this processor can compute MD5s side by side.
+pub fn has_lanes() -> bool {
+    #[cfg(target_arch = "x86_64")]
+    return std::arch::is_x86_feature_detected!("avx2");
+    #[cfg(not(target_arch = "x86_64"))]
+    false
+}
+
 /// Does [`Md5::update`] for all of them, side by side where the processor can. Best with as many bytes each.
 pub fn update_all(feeds: &mut [Feed<'_>]) {
     #[cfg(target_arch = "x86_64")]
-    if std::arch::is_x86_feature_detected!("avx2") {
+    if has_lanes() {
         for feeds in feeds.chunks_mut(lanes::LANES) {
             update_lanes(feeds);
         }

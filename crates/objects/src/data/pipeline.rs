@@ -10,7 +10,7 @@ use bytes::Bytes;
 use esker_env::{OneThread, spawn_blocking};
 use esker_s3::body::{BodyReader, BodySummary};
 use esker_s3::checksum::ChecksumState;
-use esker_s3::md5::Md5;
+use esker_s3::md5::{Md5, has_lanes};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{Sealer, sealed_length};
 use esker_types::{Checksum, ChecksumAlgorithm};
@@ -292,7 +292,7 @@ impl<S: Source, T: Transform> Pipeline<S, T> {
 
 /// Without lanes, sharing would only make short bodies wait for each other. A simulation must not depend on the processor.
 fn unshared_bytes_max() -> usize {
-    if cfg!(target_arch = "x86_64") || OneThread::is_here() { UNSHARED_BYTES_MAX } else { INLINE_BYTES_MAX }
+    if has_lanes() || OneThread::is_here() { UNSHARED_BYTES_MAX } else { INLINE_BYTES_MAX }
 }
 
 /// Reads until the batch has so many bytes, or the source ends.
