@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Poll, ready};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::task::AbortOnDropHandle;
-use tracing::Span;
+use tracing::{Instrument as _, Span};
 
 pub(super) const PATH: &str = "/esker.storage.v1.Storage/Get";
 /// The number of `GetMessage.piece`.
@@ -116,12 +116,15 @@ fn until_abandoned(reader: BlobReader) -> BlobReader {
         None
     };
     let mut look = next_look();
-    let watchdog = AbortOnDropHandle::new(tokio::spawn(async move {
-        while let Some(at) = look {
-            sleep_until(at).await;
-            look = next_look();
+    let watchdog = AbortOnDropHandle::new(tokio::spawn(
+        async move {
+            while let Some(at) = look {
+                sleep_until(at).await;
+                look = next_look();
+            }
         }
-    }));
+        .in_current_span(),
+    ));
     stream::poll_fn(move |cx| {
         let _ends_with_this = &watchdog;
         let (reader, polled) = &mut *shared.lock().unwrap_or_else(PoisonError::into_inner);
