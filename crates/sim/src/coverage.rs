@@ -75,6 +75,7 @@ const REQUIRED: &[&str] = &[
     "coded in the background",
     "replica of a coded blob deleted",
     "degraded read",
+    "derived read",
     "shard repaired",
     "shard moved",
     "stripe recoded",

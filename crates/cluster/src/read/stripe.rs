@@ -127,6 +127,7 @@ impl StripeRead {
             if !is_derived || self.shards.is_impaired(run.shard) {
                 metrics::counter!(DECODED_BYTES_TOTAL).increment(piece.len() as u64);
                 if !std::mem::replace(&mut self.is_degraded, true) {
+                    tracing::trace!(name: "degraded read", "decoding in place of a shard that is slow or failing");
                     metrics::counter!(READS_DEGRADED_TOTAL).increment(1);
                 }
             }
@@ -221,6 +222,7 @@ impl Shards {
             run.replay = Some(sender);
             last.streams.push(stream);
         }
+        tracing::trace!(name: "derived read", "deriving the last run from local parity");
         Some(memory)
     }
 

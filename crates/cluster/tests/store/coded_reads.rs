@@ -7,6 +7,7 @@ use esker_rpc::{BlobInfo, BlobReader, BlobStore as _, LossStep, StorageError, St
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Code, NodeId, NodeState};
 use futures::TryStreamExt as _;
 use futures::future::join_all;
+use metrics_exporter_prometheus::PrometheusBuilder;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, advance};
@@ -149,6 +150,17 @@ async fn deriving_from_local_parity_survives_any_shard_that_fails_or_stalls() {
             }
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_derived_read_is_not_degraded_unless_a_shard_fails() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _recording = metrics::set_default_local_recorder(&recorder);
+    let is_counted = || recorder.handle().render().contains("esker_cluster_reads_degraded_total 1\n");
+    let world = with_local_parity("2+1", ReadOptions::default()).await;
+    assert_eq!((world.read_all(info()).await, world.gets()[7], is_counted()), (Ok(()), 0, false));
+    world.node(7).set(Call::Get, Fault::Fail(0, corrupt()));
+    assert_eq!((world.read_all(info()).await, is_counted()), (Ok(()), true));
 }
 
 #[tokio::test(start_paused = true)]

@@ -9,7 +9,7 @@ mod known;
 mod nodes;
 mod stripes;
 
-pub use stripes::{ParityReads, Witness};
+pub use stripes::Witness;
 
 use crate::oracle::Oracle;
 use crate::world::coding::Hardship;

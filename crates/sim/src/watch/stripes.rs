@@ -11,9 +11,9 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Outcome};
 use esker_index::query::{Answer, Query};
 use esker_index::records::{ShardRef, StripeRecord};
-use esker_rpc::testing::{Delegate, MetadataDelegate};
-use esker_rpc::{BlobReader, Metadata, MetadataError, Proposal, Storage, StorageError};
-use esker_types::{BlobId, ByteRange, DataId, GroupId, NodeId};
+use esker_rpc::testing::MetadataDelegate;
+use esker_rpc::{Metadata, MetadataError, Proposal};
+use esker_types::{BlobId, DataId, GroupId, NodeId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -26,8 +26,6 @@ pub(super) struct Stripes {
     deleted: BTreeSet<(NodeId, DataId)>,
     /// The blobs for which a stripe was committed.
     coded: BTreeSet<BlobId>,
-    /// The shards that a reader needs only to decode.
-    parity: BTreeSet<DataId>,
     /// Data that was staged, and is not known to be discarded.
     staged: BTreeSet<DataId>,
     /// The shards in which a bit was flipped.
@@ -152,12 +150,8 @@ impl Watch {
         let state = &mut *self.lock();
         for (blob, stripe) in new_stripes(body) {
             self.looks_at_spread(state, blob, stripe);
-            let stripes = &mut state.stripes;
-            if let Err(wrong) = stripes.check_stored(blob, stripe) {
+            if let Err(wrong) = state.stripes.check_stored(blob, stripe) {
                 self.oracle.wrong(wrong);
-            }
-            if stripe.code.data() > 1 {
-                stripes.parity.extend(stripe.shards.iter().skip(stripe.code.data()).map(|shard| shard.data));
             }
         }
     }
@@ -247,28 +241,5 @@ impl MetadataDelegate for Witness {
             self.watch.lock().stripes.coded.extend(coded.map(|(blob, _)| blob));
         }
         Ok(answer)
-    }
-}
-
-/// A storage node as a gateway reaches it. Only a read that decodes asks it for parity.
-pub struct ParityReads {
-    /// The node.
-    pub storage: Arc<dyn Storage>,
-    /// Who looks.
-    pub watch: Arc<Watch>,
-}
-
-#[async_trait]
-impl Delegate for ParityReads {
-    fn inner(&self) -> Result<&dyn Storage, StorageError> {
-        Ok(&*self.storage)
-    }
-
-    async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
-        let reader = self.storage.get(blob, range).await?;
-        if self.watch.lock().stripes.parity.contains(&blob.data) {
-            self.watch.oracle.saw("degraded read");
-        }
-        Ok(reader)
     }
 }

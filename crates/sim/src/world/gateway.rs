@@ -212,9 +212,9 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     if gateway.plan.scale.features.grouping.is_some() {
         tokio::spawn(follow_groups(views.clone(), metadata.clone()));
     }
-    let watch = gateway.plan.watch.clone();
-    let dial = Arc::new(Others { network, mutant: gateway.plan.mutant, watch: Some(watch.clone()) });
-    let metadata = Arc::new(Witness { metadata, watch });
+    let has_siblings = gateway.plan.scale.features.coding.is_some() && gateway.number == 0;
+    let dial = Arc::new(Others { network, mutant: gateway.plan.mutant, has_siblings });
+    let metadata = Arc::new(Witness { metadata, watch: gateway.plan.watch.clone() });
     let mut metadata: Arc<dyn Metadata> = Arc::new(Stalls { metadata, random: random.clone() });
     let nodes = Arc::new(StorageNodes::new(None, dial, HealthOptions::default()));
     let options = StoreOptions::default();

@@ -3,7 +3,6 @@
 use super::net::SimConnect;
 use super::traffic::Traffic;
 use crate::mutants::{Careless, Mutant};
-use crate::watch::{ParityReads, Watch};
 use esker_cluster::Dial;
 use esker_env::Clock;
 use esker_rpc::Storage;
@@ -33,20 +32,21 @@ pub struct Others {
     pub network: Network,
     /// A mistake that it makes.
     pub mutant: Option<Mutant>,
-    /// Who counts its degraded reads, if it is a gateway.
-    pub watch: Option<Arc<Watch>>,
+    /// Whether it takes half of the nodes for its own disks, and so reads from them early and derives runs from their parity.
+    pub has_siblings: bool,
 }
 
 impl Dial for Others {
     fn storage(&self, node: NodeId, address: &str) -> Arc<dyn Storage> {
         let storage = RemoteStorage::new(&self.network, node, address);
-        let mut storage: Arc<dyn Storage> = Arc::new(storage.expect("machines have good addresses"));
-        if let Some(watch) = self.watch.clone() {
-            storage = Arc::new(ParityReads { storage, watch });
-        }
+        let storage: Arc<dyn Storage> = Arc::new(storage.expect("machines have good addresses"));
         match self.mutant {
             Some(mutant) => Arc::new(Careless { storage, mutant }),
             None => storage,
         }
+    }
+
+    fn is_sibling(&self, node: NodeId) -> bool {
+        self.has_siblings && node.0.is_multiple_of(2)
     }
 }

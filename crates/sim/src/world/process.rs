@@ -80,7 +80,7 @@ pub async fn start(
     let attachment = Attachment::Simulated(secret(), connect, accepted);
     let mut node = UnjoinedNode::open(settings, &world, attachment, Arc::default()).await?;
     if mutant.is_some() {
-        node.dial = Arc::new(Others { network: node.network.clone(), mutant, watch: None });
+        node.dial = Arc::new(Others { network: node.network.clone(), mutant, has_siblings: false });
     }
     node.check_join(&machine.beginning()).await?;
     let settled = node.settle(settings, &world).await?;
