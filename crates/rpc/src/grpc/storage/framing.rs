@@ -1,5 +1,5 @@
 //! gRPC's framing for the two calls that carry blobs. tonic copies each message into a buffer of its own, at both ends. Here a
-//! piece's bytes leave as an HTTP/2 frame by themselves, and arrive as that frame.
+//! large piece's bytes leave as an HTTP/2 frame by themselves, and arrive as that frame.
 
 use crate::grpc::call::Lost;
 use crate::grpc::proto::storage as proto;
@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::mem;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use tonic::body::Body;
 use tonic::metadata::GRPC_CONTENT_TYPE;
 use tonic::{Code, Status};
@@ -25,6 +25,8 @@ use tower::ServiceExt as _;
 
 /// Before each message: whether it is compressed, and its length.
 const PREFIX_BYTES: usize = 5;
+/// Pieces up to this length are copied into one frame with the messages around them, which saves a write to the socket.
+const JOINED_BYTES_MAX: usize = 16 << 10;
 /// Protobuf's wire types.
 const DELIMITED: u8 = 2;
 const FIXED32: u8 = 5;
@@ -121,15 +123,31 @@ impl HttpBody for Outbound {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let frame = if !self.payload.is_empty() {
-            Some(Frame::data(mem::take(&mut self.payload)))
-        } else if let Some(Encoded { head, payload }) = ready!(self.messages.poll_next_unpin(cx)) {
-            self.payload = payload;
-            Some(Frame::data(head.into()))
-        } else {
-            self.trailers.take().map(Frame::trailers)
-        };
-        Poll::Ready(frame.map(Ok))
+        if !self.payload.is_empty() {
+            return Poll::Ready(Some(Ok(Frame::data(mem::take(&mut self.payload)))));
+        }
+        let mut joined = Vec::new();
+        while self.payload.is_empty() && joined.len() < JOINED_BYTES_MAX {
+            let Encoded { head, payload } = match self.messages.poll_next_unpin(cx) {
+                Poll::Ready(Some(message)) => message,
+                Poll::Pending if joined.is_empty() => return Poll::Pending,
+                Poll::Pending | Poll::Ready(None) => break,
+            };
+            if joined.is_empty() {
+                joined = head;
+            } else {
+                joined.extend_from_slice(&head);
+            }
+            if payload.len() <= JOINED_BYTES_MAX {
+                joined.extend_from_slice(&payload);
+            } else {
+                self.payload = payload;
+            }
+        }
+        if joined.is_empty() {
+            return Poll::Ready(self.trailers.take().map(|trailers| Ok(Frame::trailers(trailers))));
+        }
+        Poll::Ready(Some(Ok(Frame::data(joined.into()))))
     }
 }
 

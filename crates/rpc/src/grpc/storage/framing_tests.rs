@@ -12,13 +12,14 @@ use crate::testing::{MemoryStorage, TestNode, identity, network};
 use crate::transport::{GET_WINDOW_BYTES, Plane, Purpose, Routes};
 use bytes::Bytes;
 use esker_types::NodeId;
-use futures::{FutureExt as _, TryStreamExt as _, stream};
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use hyper::body::{Body as HttpBody, Frame};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use prost::Message;
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -126,6 +127,16 @@ fn whole_pieces_are_not_copied_and_fill_a_window_exactly() {
     assert_eq!(GET_WINDOW_BYTES as usize % (5 + message.encoded_len()), 0);
     let Some(get_message::Part::Piece(arrived)) = message.part else { panic!("it is no piece") };
     assert_eq!(arrived.bytes.as_ptr(), pieces[0].bytes.as_ptr());
+}
+
+#[test]
+fn small_messages_share_a_frame_unless_they_would_have_to_wait() {
+    let piece = |length| Encoded::piece(get::PIECE_FIELD, piece::seal(vec![7; length].into()));
+    let messages = stream::iter([100, 4096, PIECE_BYTES_MAX, 100].map(piece)).chain(stream::pending());
+    let mut body = framing::reply(messages).into_body();
+    let mut next = || poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).now_or_never().flatten();
+    let kibibytes = std::iter::from_fn(|| Some(next()?.unwrap().into_data().unwrap().len() >> 10));
+    assert_eq!(kibibytes.collect::<Vec<_>>(), [4, 256, 0]);
 }
 
 #[tokio::test]
