@@ -48,11 +48,11 @@ impl DirectRead {
         let buffers = buffers.collect::<Option<Vec<Buffer>>>()?;
         let mut pending = VecDeque::new();
         for (extent, buffer) in extents.into_iter().zip(buffers) {
+            // A job outlives a read that meets damage. If it held the core, it would keep a dropped store's directory locked.
+            let (file, is_first) = (open(core, limits, extent.segment).await?, pending.is_empty());
             let permits = (budget.split(extent.records.len()), limits.thread().await.ok()?);
-            let (core, is_first) = (core.clone(), pending.is_empty());
             pending.push_back(esker_env::spawn_blocking(move || {
                 let _permits = permits;
-                let file = core.files.get(extent.segment).ok()?;
                 if is_first {
                     // Recent kernels have already started this when the marker was missed.
                     file.prefetch(marker..marker + 1);

@@ -11,6 +11,7 @@ use esker_storage::format::record::{HEADER_BYTES, checksum_bytes};
 use esker_storage::{SegmentStore, StorageOptions, decode_records};
 use esker_types::ByteRange;
 use futures::{TryStreamExt as _, future::join_all};
+use std::cell::Cell;
 use std::io::ErrorKind;
 use std::time::Duration;
 
@@ -84,6 +85,25 @@ async fn a_direct_read_that_fails_is_repeated_and_damage_is_reported() {
     disk.flip_bits(file.path(), 1_500_000, 1).unwrap();
     evict(&world, &disk);
     assert!(matches!(read_all(&store, blob(0), 2_000_000).await, Err(StorageError::Corrupt(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_that_was_abandoned_at_damage_does_not_keep_the_directory_locked() {
+    let (_one_thread, world, disk, store) = open();
+    put(&store, 0, LENGTH).await.unwrap();
+    read_all(&store, blob(0), LENGTH).await.unwrap();
+    disk.flip_bits(&world.segment_files()[0], 100_000, 1).unwrap();
+    evict(&world, &disk);
+    // After the lookup, each extent is read by a job. The second extent's outlasts the test.
+    let (jobs, began) = (Cell::new(0), tokio::time::Instant::now());
+    let _slow = OneThread::begin(move || {
+        Duration::from_secs(if jobs.replace(jobs.get() + 1) == 2 { 3600 } else { 0 })
+    });
+    assert!(matches!(read_all(&store, blob(0), LENGTH).await, Err(StorageError::Corrupt(_))));
+    store.close().await.unwrap();
+    drop(store);
+    assert!(began.elapsed() < Duration::from_secs(3600), "the slow job was awaited");
+    world.open();
 }
 
 #[tokio::test(start_paused = true)]
