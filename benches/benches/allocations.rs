@@ -25,9 +25,9 @@ const REQUESTS: u64 = 51;
 /// For each size: the most allocations and KiB of a PUT, and of a GET. They are about a tenth above today's counts, and
 /// more for large uploads, whose buffers depend on how the bytes arrive.
 const CEILINGS: [(usize, &str, [[f64; 2]; 2]); 3] = [
-    (4 << 10, "4 KiB", [[172.0, 92.0], [45.0, 35.0]]),
-    (64 << 10, "64 KiB", [[228.0, 300.0], [57.0, 41.0]]),
-    (1 << 20, "1 MiB", [[290.0, 2000.0], [62.0, 41.0]]),
+    (4 << 10, "4 KiB", [[152.0, 92.0], [45.0, 35.0]]),
+    (64 << 10, "64 KiB", [[204.0, 300.0], [57.0, 41.0]]),
+    (1 << 20, "1 MiB", [[270.0, 2000.0], [62.0, 41.0]]),
 ];
 
 /// The system's allocator, counting.

@@ -74,7 +74,11 @@ fn scan_newest_version(
 /// Rows that can be changed. A change is seen by every later read through the same value.
 pub trait Rows: ReadRows {
     /// Writes a row.
-    fn put(&mut self, key: Vec<u8>, value: Vec<u8>);
+    fn put_shared(&mut self, key: Vec<u8>, value: Bytes);
+    /// The same for a value that is not shared yet.
+    fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
+        self.put_shared(key, value.into());
+    }
     /// Removes a row; removing what is not there is fine.
     fn delete(&mut self, key: Vec<u8>);
 }
@@ -185,8 +189,8 @@ impl<R: ReadRows + ?Sized> ReadRows for Overlay<'_, R> {
 }
 
 impl<R: ReadRows + ?Sized> Rows for Overlay<'_, R> {
-    fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.changes.insert(SortKey::new(key), Some(value.into()));
+    fn put_shared(&mut self, key: Vec<u8>, value: Bytes) {
+        self.changes.insert(SortKey::new(key), Some(value));
     }
 
     fn delete(&mut self, key: Vec<u8>) {
@@ -236,8 +240,8 @@ impl ReadRows for MemoryRows {
 }
 
 impl Rows for MemoryRows {
-    fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.rows.insert(key, value.into());
+    fn put_shared(&mut self, key: Vec<u8>, value: Bytes) {
+        self.rows.insert(key, value);
     }
 
     fn delete(&mut self, key: Vec<u8>) {

@@ -36,7 +36,7 @@ pub(crate) trait Encoded: Sized {
     fn encode(&self) -> Bytes {
         let mut w = Writer::versioned(Self::VERSION);
         self.write(&mut w);
-        w.finish().into()
+        w.share()
     }
 
     fn decode(bytes: Bytes) -> Result<Self, Malformed> {
@@ -83,13 +83,11 @@ impl Encoded for Membership {
 
     fn write(&self, w: &mut Writer) {
         w.list(self.get_joint_config(), |w, voters| {
-            let voters: Vec<u64> = voters.iter().copied().collect();
-            w.list(&voters, |w, voter| {
+            w.each(voters.len(), voters, |w, voter| {
                 w.u64(*voter);
             });
         });
-        let nodes: Vec<(u64, &Peer)> = self.nodes().map(|(id, peer)| (*id, peer)).collect();
-        w.list(&nodes, |w, (id, peer)| {
+        w.each(self.nodes().count(), self.nodes(), |w, (id, peer)| {
             w.u64(*id).text(&peer.address);
         });
     }

@@ -138,7 +138,7 @@ impl Context<'_> {
 
     /// Writes a row as the group's level has it.
     pub(crate) fn save<T: Record>(&mut self, key: Vec<u8>, record: &T) {
-        self.rows.put(key, record.encode(self.group.level));
+        self.rows.put_shared(key, record.written(self.group.level).share());
     }
 
     pub(crate) fn save_bucket(&mut self, bucket: BucketId, record: &BucketRecord) {

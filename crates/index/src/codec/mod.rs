@@ -5,6 +5,7 @@
 //! function of the value alone, and no library's upgrade may change them.
 
 mod encodings;
+mod output;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -16,19 +17,17 @@ pub(crate) use wire::wire;
 
 use bytes::{Buf as _, Bytes};
 use esker_types::{ChecksumAlgorithm, ETag, FormatLevel, Timestamp};
+use output::Output;
 
 /// Bytes that are not an encoding of the expected value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("malformed {0}")]
 pub struct Malformed(pub &'static str);
 
-/// Most records and commands without an object's bytes fit into this, so that writing them allocates once.
-const BYTES_USUAL: usize = 256;
-
 /// Appends values to a buffer.
 #[derive(Debug)]
 pub struct Writer {
-    bytes: Vec<u8>,
+    bytes: Output,
     level: FormatLevel,
 }
 
@@ -40,8 +39,8 @@ impl Writer {
 
     /// A writer for readers that know this level, whose first byte is the format version.
     pub fn versioned_at(level: FormatLevel, version: u8) -> Writer {
-        let mut bytes = Vec::with_capacity(BYTES_USUAL);
-        bytes.push(version);
+        let mut bytes = Output::new();
+        bytes.append(&[version]);
         Writer { bytes, level }
     }
 
@@ -52,7 +51,12 @@ impl Writer {
 
     /// The bytes.
     pub fn finish(self) -> Vec<u8> {
-        self.bytes
+        self.bytes.into_vec()
+    }
+
+    /// The bytes, for a value that will be cloned or sliced. That saves an allocation, but even the shortest keeps 280 bytes.
+    pub fn share(self) -> Bytes {
+        self.bytes.into_shared()
     }
 
     /// Any value.
@@ -64,8 +68,7 @@ impl Writer {
     /// One byte.
     #[inline]
     pub fn u8(&mut self, value: u8) -> &mut Writer {
-        self.bytes.push(value);
-        self
+        self.raw(&[value])
     }
 
     /// Two bytes.
@@ -100,7 +103,7 @@ impl Writer {
     /// Bytes whose length the reader knows.
     #[inline]
     pub fn raw(&mut self, bytes: &[u8]) -> &mut Writer {
-        self.bytes.extend_from_slice(bytes);
+        self.bytes.append(bytes);
         self
     }
 
@@ -109,10 +112,6 @@ impl Writer {
     /// # Panics
     /// If they are 4 GiB or more: no value of ours is.
     pub fn bytes(&mut self, bytes: &[u8]) -> &mut Writer {
-        if self.bytes.capacity() - self.bytes.len() < bytes.len() + 4 {
-            // Room for what follows, too: a long field is not to be copied for the sake of a few bytes behind it.
-            self.bytes.reserve(bytes.len() + BYTES_USUAL);
-        }
         self.u32(u32::try_from(bytes.len()).expect("an encoded field is shorter than 4 GiB")).raw(bytes)
     }
 
@@ -146,8 +145,23 @@ impl Writer {
 
     /// A count (u32) and the values.
     pub fn list<T>(&mut self, values: &[T], mut write: impl FnMut(&mut Writer, &T)) -> &mut Writer {
-        self.u32(u32::try_from(values.len()).expect("an encoded list is shorter than 2^32"));
-        values.iter().for_each(|value| write(self, value));
+        self.each(values.len(), values, &mut write)
+    }
+
+    /// The same for `count` values that are not in a slice.
+    pub fn each<T>(
+        &mut self,
+        count: usize,
+        values: impl IntoIterator<Item = T>,
+        mut write: impl FnMut(&mut Writer, T),
+    ) -> &mut Writer {
+        self.u32(u32::try_from(count).expect("an encoded list is shorter than 2^32"));
+        let mut written = 0;
+        for value in values {
+            write(self, value);
+            written += 1;
+        }
+        debug_assert_eq!(written, count, "a list with a wrong count could not be read");
         self
     }
 

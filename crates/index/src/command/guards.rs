@@ -11,6 +11,7 @@ use crate::outcome::Refusal;
 use crate::records::{BatchId, BucketPhase, Requester, VersionState};
 use crate::store::state_of;
 use esker_types::{BucketId, FormatLevel, VersionId};
+use std::sync::Arc;
 
 /// A condition or a mode of a command. Add one with [`CommandBody::with`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -176,13 +177,16 @@ fn apply(context: &mut Context<'_>, guards: &[Guard], command: &CommandBody) -> 
     next(context)
 }
 
-/// A command with at least one guard.
+/// A command with at least one guard. Clones share it, since every attempt to propose it takes one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Guarded {
+pub struct Guarded(Arc<Parts>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Parts {
     /// In the order of evaluation, one of each kind at most.
     guards: Vec<Guard>,
     /// Never `Guarded` itself.
-    pub(super) command: Box<CommandBody>,
+    command: CommandBody,
 }
 
 impl CommandBody {
@@ -195,10 +199,11 @@ impl CommandBody {
         if matches!(&guard, Guard::IfUnchanged(versions) if versions.is_empty()) {
             return self;
         }
-        let Guarded { mut guards, command } = match self {
-            CommandBody::Guarded(guarded) => guarded,
-            command => Guarded { guards: Vec::new(), command: Box::new(command) },
+        let mut parts = match self {
+            CommandBody::Guarded(Guarded(parts)) => parts,
+            command => Arc::new(Parts { guards: Vec::new(), command }),
         };
+        let guards = &mut Arc::make_mut(&mut parts).guards;
         match guards.binary_search_by_key(&guard.place(), Guard::place) {
             Err(at) => guards.insert(at, guard),
             Ok(at) => match (&mut guards[at], guard) {
@@ -210,13 +215,13 @@ impl CommandBody {
         if guards.contains(&Guard::KeepVersions) {
             guards.retain(|guard| *guard != Guard::MfaVerified);
         }
-        CommandBody::Guarded(Guarded { guards, command })
+        CommandBody::Guarded(Guarded(parts))
     }
 
     /// Its guards, in the order of evaluation.
     pub fn guards(&self) -> &[Guard] {
         match self {
-            CommandBody::Guarded(guarded) => &guarded.guards,
+            CommandBody::Guarded(guarded) => &guarded.0.guards,
             _ => &[],
         }
     }
@@ -224,7 +229,7 @@ impl CommandBody {
     /// The command without its guards.
     pub fn unguarded(&self) -> &CommandBody {
         match self {
-            CommandBody::Guarded(guarded) => &guarded.command,
+            CommandBody::Guarded(guarded) => &guarded.0.command,
             command => command,
         }
     }
@@ -247,32 +252,33 @@ impl Guarded {
         if guards.is_empty() {
             return Ok(command);
         }
-        Ok(CommandBody::Guarded(Guarded { guards, command: Box::new(command) }))
+        Ok(CommandBody::Guarded(Guarded(Arc::new(Parts { guards, command }))))
     }
 
     pub(super) fn write(&self, w: &mut Writer) {
-        self.guards.iter().for_each(|guard| guard.write_to(w));
-        self.command.write(w);
+        self.0.guards.iter().for_each(|guard| guard.write_to(w));
+        self.0.command.write(w);
     }
 
     pub(super) fn apply(&self, context: &mut Context<'_>) -> Applied {
-        apply(context, &self.guards, &self.command)
+        apply(context, &self.0.guards, &self.0.command)
     }
 
     pub(super) fn adds_data(&self) -> bool {
-        self.command.adds_data() || self.guards.iter().any(|guard| matches!(guard, Guard::BatchTask { .. }))
+        self.0.command.adds_data()
+            || self.0.guards.iter().any(|guard| matches!(guard, Guard::BatchTask { .. }))
     }
 
     pub(super) fn level(&self) -> FormatLevel {
-        let levels = self.guards.iter().map(|guard| guard.format().1);
+        let levels = self.0.guards.iter().map(|guard| guard.format().1);
         let combined = if self.has_released_nesting() { FormatLevel::One } else { FormatLevel::Five };
-        levels.fold(self.command.level().max(combined), FormatLevel::max)
+        levels.fold(self.0.command.level().max(combined), FormatLevel::max)
     }
 
     /// Whether nodes below level 5 can read it: their wrapping commands nest only in some ways.
     fn has_released_nesting(&self) -> bool {
         use {BucketCommand::PutVersioning, ObjectCommand::DeleteObject};
-        match (self.guards.as_slice(), &*self.command) {
+        match (self.0.guards.as_slice(), &self.0.command) {
             (guards, CommandBody::Batch(_)) => guards == [Guard::WithoutTraces],
             ([.., Guard::AsConfigured { .. }, _], _) => false,
             ([.., Guard::MfaVerified], command) => {

@@ -247,7 +247,7 @@ impl CommandBody {
 
     /// Stored data that is garbage if the command is refused, with its length in bytes.
     pub(crate) fn new_data(&self) -> Vec<(DataId, u64)> {
-        each_family!(self, command => command.new_data(), guarded => guarded.command.new_data())
+        each_family!(self, command => command.new_data(), _guarded => self.unguarded().new_data())
     }
 
     pub(crate) fn apply(&self, context: &mut Context<'_>) -> Applied {

@@ -167,7 +167,7 @@ macro_rules! queries {
                 match self {
                     $(Query::$query(query) => query.write_to(w.u8($query::NUMBER)),)+
                 }
-                w.finish().into()
+                w.share()
             }
 
             /// Reads what [`Query::encode`] wrote.
@@ -199,7 +199,7 @@ macro_rules! queries {
                 match self {
                     $(Answer::$query(answer) => $query::write_answer(answer, &mut w),)+
                 }
-                w.finish().into()
+                w.share()
             }
 
             /// Reads what [`Answer::encode`] wrote. The answer to another kind of query is malformed.

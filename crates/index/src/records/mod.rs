@@ -108,10 +108,15 @@ pub trait Record: Sized {
 
     /// The row's value in a group of this level.
     fn encode(&self, level: FormatLevel) -> Vec<u8> {
+        self.written(level).finish()
+    }
+
+    /// The same, still in its writer.
+    fn written(&self, level: FormatLevel) -> Writer {
         let level = self.format_level(level);
         let mut w = Writer::versioned_at(level, Self::VERSIONS[level as usize]);
         self.write(&mut w);
-        w.finish()
+        w
     }
 
     /// The record that a row's value holds.

@@ -33,9 +33,9 @@ impl ReadRows for Counted {
 }
 
 impl Rows for Counted {
-    fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
+    fn put_shared(&mut self, key: Vec<u8>, value: Bytes) {
         self.changes += 1;
-        self.rows.put(key, value);
+        self.rows.put_shared(key, value);
     }
 
     fn delete(&mut self, key: Vec<u8>) {

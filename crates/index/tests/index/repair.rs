@@ -48,8 +48,8 @@ impl ReadRows for InMemory {
 }
 
 impl Rows for InMemory {
-    fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.0.put(key, value);
+    fn put_shared(&mut self, key: Vec<u8>, value: Bytes) {
+        self.0.put_shared(key, value);
     }
 
     fn delete(&mut self, key: Vec<u8>) {

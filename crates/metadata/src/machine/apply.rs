@@ -1,6 +1,7 @@
 //! Applies a chunk of log entries as one batch.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -10,12 +11,13 @@ use openraft::EntryPayload;
 
 use crate::machine::Chunk;
 use crate::rows::{GroupRows, RowsFailure};
-use crate::types::{Applied, CommandBytes, SnapshotMeta, StoredMembership};
+use crate::types::{Applied, CommandBytes, LogId, StoredMembership};
 
 /// What applying a chunk gives.
 struct Effects {
     changes: Vec<(Vec<u8>, Option<Bytes>)>,
-    meta: SnapshotMeta,
+    applied: Option<LogId>,
+    membership: Arc<StoredMembership>,
     answers: Vec<Applied>,
 }
 
@@ -33,7 +35,7 @@ enum Stopped {
 /// at every start. No replica joins it until its rows are recovered, which begins a new log.
 pub(crate) fn apply(rows: &GroupRows, chunk: Chunk) -> Result<(), RowsFailure> {
     let mut refused = BTreeSet::new();
-    let Effects { changes, meta, answers } = loop {
+    let Effects { changes, applied, membership, answers } = loop {
         match effects(rows, &chunk, &refused) {
             Ok(effects) => break effects,
             Err(Stopped::Refusable(index)) => drop(refused.insert(index)),
@@ -45,8 +47,8 @@ pub(crate) fn apply(rows: &GroupRows, chunk: Chunk) -> Result<(), RowsFailure> {
         view.bounds.additions(view.pointer.applied, chunk.iter().map(|(entry, _)| entry))
     };
     rows.add_term_bounds(&bounds)?;
-    let must_sync = !refused.is_empty() || is_corrupt_and_alone(rows, &meta);
-    rows.commit(&changes, meta)?;
+    let must_sync = !refused.is_empty() || is_corrupt_and_alone(rows, &membership);
+    rows.commit(&changes, applied, membership)?;
     if must_sync {
         // After a crash nobody would wait for these entries. Nothing would show that one was refused, and one that found its rows
         // in the cache could meet corrupt ones.
@@ -62,7 +64,7 @@ pub(crate) fn apply(rows: &GroupRows, chunk: Chunk) -> Result<(), RowsFailure> {
 
 fn effects(rows: &GroupRows, chunk: &Chunk, refused: &BTreeSet<u64>) -> Result<Effects, Stopped> {
     let view = rows.view();
-    let mut meta = view.pointer.meta();
+    let (mut applied, mut membership) = (view.pointer.applied, Arc::clone(&view.pointer.membership));
     let mut overlay = Overlay::new(&*view);
     let mut answers = Vec::with_capacity(chunk.len());
     let mut expected = None;
@@ -83,22 +85,24 @@ fn effects(rows: &GroupRows, chunk: &Chunk, refused: &BTreeSet<u64>) -> Result<E
                 }
                 match esker_index::apply(&mut overlay, rows.group(), &command) {
                     Ok(outcome) => Applied::Command(outcome),
-                    Err(RowsError::Engine(_)) if responder.is_some() && is_corrupt_and_alone(rows, &meta) => {
+                    Err(RowsError::Engine(_))
+                        if responder.is_some() && is_corrupt_and_alone(rows, &membership) =>
+                    {
                         return Err(Stopped::Refusable(index));
                     }
                     Err(error) => return Err(Stopped::Failed(error.into())),
                 }
             }
-            EntryPayload::Membership(membership) => {
-                meta.last_membership = StoredMembership::new(Some(entry.log_id), membership.clone());
+            EntryPayload::Membership(new) => {
+                membership = Arc::new(StoredMembership::new(Some(entry.log_id), new.clone()));
                 Applied::Internal
             }
         });
-        meta.last_log_id = Some(entry.log_id);
+        applied = Some(entry.log_id);
     }
-    Ok(Effects { changes: overlay.into_sorted().collect(), meta, answers })
+    Ok(Effects { changes: overlay.into_sorted().collect(), applied, membership, answers })
 }
 
-fn is_corrupt_and_alone(rows: &GroupRows, meta: &SnapshotMeta) -> bool {
-    meta.last_membership.membership().nodes().count() == 1 && rows.engine().damage().is_some()
+fn is_corrupt_and_alone(rows: &GroupRows, membership: &StoredMembership) -> bool {
+    membership.membership().nodes().count() == 1 && rows.engine().damage().is_some()
 }

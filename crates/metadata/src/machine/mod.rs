@@ -75,8 +75,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        let pointer = self.rows.pointer();
-        Ok((pointer.applied, pointer.membership))
+        let meta = self.rows.view().pointer.meta();
+        Ok((meta.last_log_id, meta.last_membership))
     }
 
     async fn apply<S>(&mut self, mut entries: S) -> Result<(), io::Error>

@@ -54,8 +54,8 @@ impl ReadRows for SeedRows<'_> {
 }
 
 impl Rows for SeedRows<'_> {
-    fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.changes.put(key, value);
+    fn put_shared(&mut self, key: Vec<u8>, value: Bytes) {
+        self.changes.put_shared(key, value);
     }
 
     fn delete(&mut self, key: Vec<u8>) {

@@ -1,5 +1,7 @@
 //! The pointer row: which keyspace holds a group's rows, and which log entry they are the result of.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use esker_index::codec::{Malformed, Reader, Writer};
 use esker_kv::{Engine, KvError};
@@ -40,13 +42,15 @@ pub(crate) struct Pointer {
     /// The last log entry that was applied.
     pub(crate) applied: Option<LogId>,
     /// The last membership that was applied.
-    pub(crate) membership: StoredMembership,
+    pub(crate) membership: Arc<StoredMembership>,
     pub(crate) marks: Marks,
 }
 
 impl Pointer {
-    pub(crate) fn key(group: GroupId) -> Vec<u8> {
-        [b"group/".as_slice(), &group.0.to_be_bytes()].concat()
+    pub(crate) fn key(group: GroupId) -> [u8; 8] {
+        let mut key = *b"group/..";
+        key[6..].copy_from_slice(&group.0.to_be_bytes());
+        key
     }
 
     /// Whether the rows have not lost what was written to them and this row at once.
@@ -60,7 +64,7 @@ impl Pointer {
     }
 
     pub(crate) fn meta(&self) -> SnapshotMeta {
-        SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() }
+        SnapshotMeta { last_log_id: self.applied, last_membership: (*self.membership).clone() }
     }
 }
 
@@ -98,7 +102,7 @@ impl Encoded for Pointer {
         Ok(Pointer {
             generation: r.u64()?,
             applied: r.option(LogId::read)?,
-            membership: StoredMembership::read(r)?,
+            membership: Arc::new(StoredMembership::read(r)?),
             marks: Marks::None,
         })
     }

@@ -18,7 +18,7 @@ use crate::rows::cache::RowCache;
 use crate::rows::pointer::{POINTERS, keyspace_name, keyspace_prefix};
 use crate::rows::waiters::Waiters;
 use crate::rows::{MARK, Marks, Pointer, RowsView, Spaces, StoredRows, TermBounds};
-use crate::types::SnapshotMeta;
+use crate::types::{LogId, SnapshotMeta, StoredMembership};
 
 /// How much is copied at a time.
 const COPY_BATCH_BYTES: usize = 1024 * 1024;
@@ -228,7 +228,8 @@ impl GroupRows {
     pub(crate) fn commit(
         &self,
         changes: &[(Vec<u8>, Option<Bytes>)],
-        meta: SnapshotMeta,
+        applied: Option<LogId>,
+        membership: Arc<StoredMembership>,
     ) -> Result<(), RowsFailure> {
         let current = self.view();
         let spaces = current.rows.spaces();
@@ -240,8 +241,10 @@ impl GroupRows {
         };
         let (mut batch, mut awaitable) = (Batch::with_capacity(changes.len() + 2), Vec::new());
         // Sharing each key by itself would cost an allocation.
-        let mut all_keys = BytesMut::with_capacity(changes.iter().map(|(key, _)| key.len()).sum());
-        changes.iter().for_each(|(key, _)| all_keys.extend_from_slice(key));
+        let pointer_key = Pointer::key(self.group);
+        let keys = changes.iter().map(|(key, _)| &key[..]).chain([&pointer_key[..]]);
+        let mut all_keys = BytesMut::with_capacity(keys.clone().map(<[u8]>::len).sum());
+        keys.for_each(|key| all_keys.extend_from_slice(key));
         let mut all_keys = all_keys.freeze();
         for (key, change) in changes {
             let key = all_keys.split_to(key.len());
@@ -263,12 +266,12 @@ impl GroupRows {
         }
         let pointer = Pointer {
             generation: current.pointer.generation,
-            applied: meta.last_log_id,
-            membership: meta.last_membership,
+            applied,
+            membership,
             marks: Marks::Both { inline: newest_inline },
         };
         batch.put(&spaces.main, MARK, encode_option(pointer.applied.as_ref()));
-        batch.put(&self.pointers, Pointer::key(self.group), pointer.encode());
+        batch.put(&self.pointers, all_keys.split_to(pointer_key.len()), pointer.encode());
         self.engine.commit(batch, Durability::Buffered)?;
         self.show(
             spaces.clone(),
@@ -324,11 +327,11 @@ impl GroupRows {
         let (marks, cache) =
             (Marks::Both { inline: received.newest_inline()? }, RowCache::of(self.group, &received));
         drop(received);
-        let pointer = Pointer { generation, applied, membership, marks };
+        let pointer = Pointer { generation, applied, membership: Arc::new(membership), marks };
         let record = group_record(self.engine.get(&spaces.main, &keys::group())?)?;
         let mut batch = Batch::new();
         batch.put(&spaces.main, MARK, encode_option(pointer.applied.as_ref()));
-        batch.put(&self.pointers, Pointer::key(self.group), pointer.encode());
+        batch.put(&self.pointers, Pointer::key(self.group).to_vec(), pointer.encode());
         batch.put(&self.pointers, TermBounds::key(self.group), bounds.row(generation));
         let old = self.view().rows.spaces().clone();
         self.engine.commit(batch, Durability::Synced)?;

@@ -65,7 +65,7 @@ fn snapshot_headers_and_pointer_rows() {
     check(&meta, &[b"\x01", APPLIED, STORED, MEMBERSHIP].concat());
     let applied = Some(log_id(4, 5, 6));
     let marks = Marks::Both { inline: Some(Bytes::from_static(b"M\0key")) };
-    let pointer = Pointer { generation: 7, applied, membership, marks };
+    let pointer = Pointer { generation: 7, applied, membership: membership.into(), marks };
     let both = b"\x02\x01\0\0\0\x05M\0key";
     check(&pointer, &[b"\x03\0\0\0\0\0\0\0\x07", APPLIED, STORED, MEMBERSHIP, both].concat());
     let pointer = Pointer { marks: Marks::Both { inline: None }, ..pointer };

@@ -20,7 +20,7 @@ pub(super) fn meta(index: u64) -> SnapshotMeta {
 pub(super) fn rows_with(engine: &Arc<dyn Engine>, names: &[&str], index: u64) -> Arc<GroupRows> {
     let rows = GroupRows::open(Arc::clone(engine), GROUP).unwrap();
     let changes = names.iter().map(|name| (name.as_bytes().to_vec(), Some(Bytes::from(vec![7; 1000]))));
-    rows.commit(&Vec::from_iter(changes), meta(index)).unwrap();
+    rows.commit(&Vec::from_iter(changes), meta(index).last_log_id, Arc::default()).unwrap();
     Arc::new(rows)
 }
 
@@ -56,7 +56,7 @@ fn a_lost_keyspace_of_inline_manifests_is_noticed_by_the_newest_one() {
     let rows = rows_with(&engine, &["M\0first", "M\0newest", "M\x01other"], 3);
     let change = |key: &str| Vec::from([(key.as_bytes().to_vec(), None)]);
     // What is deleted first can't be missed.
-    rows.commit(&change("M\0first"), meta(4)).unwrap();
+    rows.commit(&change("M\0first"), meta(4).last_log_id, Arc::default()).unwrap();
     drop(rows);
     assert!(GroupRows::open(Arc::clone(&engine), GROUP).is_ok());
     engine.drop_keyspace("sm-0-0-inline").unwrap();
@@ -65,7 +65,7 @@ fn a_lost_keyspace_of_inline_manifests_is_noticed_by_the_newest_one() {
 
     let engine = memory();
     let rows = rows_with(&engine, &["M\0first", "M\0newest"], 3);
-    rows.commit(&change("M\0newest"), meta(4)).unwrap();
+    rows.commit(&change("M\0newest"), meta(4).last_log_id, Arc::default()).unwrap();
     drop(rows);
     assert_eq!(names(&GroupRows::open(engine, GROUP).unwrap()), ["M\0first"]);
 }
@@ -103,7 +103,7 @@ fn inline_manifests_of_a_version_with_one_keyspace_move_to_theirs() {
         let mut batch = Batch::new();
         rows.iter().for_each(|key| batch.put(&keyspace, key.as_bytes().to_vec(), large.clone()));
         batch.put(&keyspace, MARK, Bytes::new());
-        batch.put(&pointers, Pointer::key(GROUP), SECOND_FORM);
+        batch.put(&pointers, Pointer::key(GROUP).to_vec(), SECOND_FORM);
         engine.commit(batch, Durability::Synced).unwrap();
     };
     let keys = ["L", "M\0a", "M\0b", "M\0c", "M\0d", "N"];
@@ -116,7 +116,7 @@ fn inline_manifests_of_a_version_with_one_keyspace_move_to_theirs() {
         assert_eq!(rows.pointer().marks, Marks::Main);
     }
     let rows = GroupRows::open(Arc::clone(&engine), GROUP).unwrap();
-    rows.commit(&Vec::from([(b"M\0a".to_vec(), None)]), meta(4)).unwrap();
+    rows.commit(&Vec::from([(b"M\0a".to_vec(), None)]), meta(4).last_log_id, Arc::default()).unwrap();
     drop(rows);
     let rows = GroupRows::open(engine, GROUP).unwrap();
     assert_eq!(names(&rows), ["L", "M\0b", "M\0c", "M\0d", "N"]);
@@ -131,12 +131,12 @@ fn rows_of_a_version_without_marks_are_opened_and_get_one() {
         (engine.open_keyspace("meta").unwrap(), engine.open_keyspace("sm-0-0").unwrap());
     // The pointer row of the first form: generation 0, no entry, no membership.
     let mut batch = Batch::new();
-    batch.put(&pointers, Pointer::key(GROUP), [&[1][..], &[0; 18][..]].concat());
+    batch.put(&pointers, Pointer::key(GROUP).to_vec(), [&[1][..], &[0; 18][..]].concat());
     batch.delete(&keyspace, MARK);
     engine.commit(batch, Durability::Synced).unwrap();
     let rows = GroupRows::open(Arc::clone(&engine), GROUP).unwrap();
     assert_eq!(rows.pointer().marks, Marks::None);
-    rows.commit(&[], meta(4)).unwrap();
+    rows.commit(&[], meta(4).last_log_id, Arc::default()).unwrap();
     drop(rows);
     assert_eq!(GroupRows::open(engine, GROUP).unwrap().pointer().marks, Marks::Both { inline: None });
 }
@@ -148,10 +148,13 @@ fn the_cache_ignores_failed_commits_and_ends_with_its_generation() {
     let (old, value) = (rows.view(), read());
     let change = |key: &str, value: &'static str| (key.as_bytes().to_vec(), Some(Bytes::from(value)));
     // The engine refuses an empty key.
-    assert!(rows.commit(&[change("", ""), change("Bname", "failed")], meta(4)).is_err());
-    rows.commit(&[], meta(4)).unwrap();
+    assert!(
+        rows.commit(&[change("", ""), change("Bname", "failed")], meta(4).last_log_id, Arc::default())
+            .is_err()
+    );
+    rows.commit(&[], meta(4).last_log_id, Arc::default()).unwrap();
     assert_eq!(read(), value);
-    rows.commit(&[change("Bname", "new")], meta(5)).unwrap();
+    rows.commit(&[change("Bname", "new")], meta(5).last_log_id, Arc::default()).unwrap();
     rows.renew().unwrap();
     assert_eq!(read().unwrap(), "new");
 

@@ -99,7 +99,9 @@ fn an_engine_may_let_go_of_what_it_got_before_a_chunk() {
 fn a_renewed_view_never_shows_other_rows_than_its_pointer_says() {
     let rows = rows_with(&memory(), &["first"], 0);
     std::thread::scope(|scope| {
-        let commits = scope.spawn(|| (1..2000).for_each(|index| rows.commit(&[], meta(index)).unwrap()));
+        let commits = scope.spawn(|| {
+            (1..2000).for_each(|index| rows.commit(&[], meta(index).last_log_id, Arc::default()).unwrap());
+        });
         while !commits.is_finished() {
             rows.renew().unwrap();
             let shown = rows.view();
