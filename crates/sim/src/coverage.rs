@@ -26,6 +26,7 @@ const REQUIRED: &[&str] = &[
     "several disks crashed together",
     "stop because of a disk",
     "snapshot received",
+    "log segment recycled",
     "deleted blob",
     "upgrade during a fault",
     "author kept",

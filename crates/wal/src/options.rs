@@ -12,6 +12,9 @@ pub struct WalOptions {
     /// The size of a segment file in bytes, from 16 KiB to 2 GiB. Default: 64 MiB. A log is opened whatever size
     /// its older segments have.
     pub segment_bytes: u64,
+    /// A segment that holds so many bytes ends early if the disk has room for another. Simulations set it, since their logs would never
+    /// fill a segment that takes the longest entry. Default: no limit.
+    pub early_end_bytes: u64,
     /// How many empty segments are kept ready, at least 1. Default: 1.
     pub spare_segments: usize,
     /// The free space that the log leaves on its disk, in bytes, once it has a full segment that a purge could recycle. Default: 0.
@@ -29,6 +32,7 @@ impl WalOptions {
         WalOptions {
             identity,
             segment_bytes: 64 << 20,
+            early_end_bytes: u64::MAX,
             spare_segments: 1,
             disk_reserve_bytes: 0,
             queue_bytes_max: 32 << 20,

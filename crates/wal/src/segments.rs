@@ -59,6 +59,7 @@ pub(crate) struct Pool {
     dir: PathBuf,
     identity: [u8; 32],
     segment_bytes: u64,
+    early_end_bytes: u64,
     disk_reserve_bytes: u64,
     spares_wanted: usize,
     spares: Vec<PathBuf>,
@@ -83,6 +84,7 @@ impl Pool {
             dir,
             identity: options.identity,
             segment_bytes: options.segment_bytes,
+            early_end_bytes: options.early_end_bytes,
             disk_reserve_bytes: options.disk_reserve_bytes,
             spares_wanted: options.spare_segments,
             spares: Vec::new(),
@@ -110,6 +112,13 @@ impl Pool {
     /// How many spare segments are missing.
     pub(crate) fn missing(&self) -> usize {
         self.spares_wanted.saturating_sub(self.spares.len())
+    }
+
+    /// See [`WalOptions::early_end_bytes`](crate::WalOptions::early_end_bytes).
+    pub(crate) fn ends_early(&self, active: &Active) -> bool {
+        active.end >= self.early_end_bytes
+            && self.missing() == 0
+            && self.disk_free_bytes().saturating_sub(self.disk_reserve_bytes) >= self.segment_bytes
     }
 
     /// The bytes that all spare segments can take.
@@ -148,7 +157,11 @@ impl Pool {
         first_frame: u64,
         previous_end: u64,
     ) -> Result<Active, WalError> {
-        let zero_fill = if self.recycled.is_empty() { ZeroFill::default() } else { ZeroFill::NOT_NEEDED };
+        let mut zero_fill = ZeroFill::default();
+        if !self.recycled.is_empty() {
+            tracing::trace!(name: "log segment recycled", number, "a segment starts in a purged one's file");
+            zero_fill = ZeroFill::NOT_NEEDED;
+        }
         let spare = match self.recycled.pop().or_else(|| self.spares.pop()) {
             Some(path) => path,
             None => self.make()?.ok_or(WalError::Full)?,

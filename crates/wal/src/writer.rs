@@ -181,6 +181,9 @@ impl Writer {
 
     /// Writes submissions in order. After an error, those that were not completed are left.
     fn write(&mut self, submissions: &mut VecDeque<Submission>) -> Result<(), WalError> {
+        if self.pool.ends_early(&self.active) {
+            self.next_segment()?;
+        }
         while let Some(submission) = submissions.front() {
             let bytes = submission.records.iter().map(Record::encoded_len).sum();
             // An append that fits into one frame isn't torn in two, even if it has to wait for a new segment.

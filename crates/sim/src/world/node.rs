@@ -31,6 +31,7 @@ use std::time::Duration;
 
 /// So often the rows are synced, in entries.
 const ENTRIES_PER_SNAPSHOT: u64 = 100;
+const SHORT_LOG_SEGMENT_BYTES: u64 = 32 << 10;
 /// Longer than clients are patient, so that their uploads mostly succeed.
 pub const ORPHAN_AGE: Duration = Duration::from_secs(20);
 /// Shorter than many faults, so that nodes also become overdue and return.
@@ -124,6 +125,9 @@ impl SeedHooks {
 impl Hooks for SeedHooks {
     fn tune_log(&self, options: &mut WalOptions) {
         options.segment_bytes = process::WAL_SEGMENT_BYTES;
+        if self.plan.scale.features.short_log_segments {
+            options.early_end_bytes = SHORT_LOG_SEGMENT_BYTES;
+        }
     }
 
     fn tune_storage(&self, options: &mut StorageOptions) {

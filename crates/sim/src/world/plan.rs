@@ -88,6 +88,8 @@ pub struct Features {
     pub last_jump: bool,
     /// Whether the disks are so small that they fill up.
     pub small_disks: bool,
+    /// Whether the log's segments end early, so that they are purged and recycled.
+    pub short_log_segments: bool,
     /// So many of the first machines at a time are the `--disk`s of one process.
     pub disks_per_process: usize,
     /// When a process that has all disks gets index disks; none if it never does.
@@ -137,6 +139,7 @@ impl Features {
             clock_jumps: mutant.is_none_or(|mutant| mutant == Mutant::TrustClocks) && card("clocks") < 4,
             last_jump: is_sound && card("clocks") < 4,
             small_disks: is_sound && card("capacity") < 2,
+            short_log_segments: is_sound && card("log") < 5,
             disks_per_process: match card("disks") {
                 0 if is_sound => usize::MAX,
                 1 if is_sound => 2,
@@ -425,7 +428,7 @@ mod tests {
             ];
             let operations = [it.rescue.is_some(), it.small_disks, it.disks_per_process > 1, it.limited_jobs];
             let exclusive = [it.delivery, it.clock_jumps];
-            let others = [it.feed, it.snapshots, it.namesakes, it.revocations];
+            let others = [it.feed, it.snapshots, it.namesakes, it.revocations, it.short_log_segments];
             [&exclusive[..], &jobs, &data, &operations, &others].concat()
         };
         let seeds: Vec<Vec<bool>> = (0..200).map(features).collect();
