@@ -16,7 +16,8 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 /// The alignment of buffers, and of the offsets and lengths of direct IO.
 pub const PAGE_BYTES: usize = 4096;
 const HUGE_PAGE_BYTES: usize = 2 << 20;
-const POOL_BYTES: usize = 128 << 20;
+/// Holds the blocks of about 64 uploads. Those that malloc supplies instead fragment its arenas.
+const POOL_BYTES: usize = 256 << 20;
 /// The part of the pool that optional work may use.
 const SPARE_BYTES: usize = 96 << 20;
 /// Less than this is cheap to allocate.
@@ -202,16 +203,13 @@ mod tests {
         }
     }
 
+    /// One test, because the pool belongs to the whole process.
     #[test]
-    fn buffers_of_any_length_are_aligned() {
+    fn buffers_are_aligned_and_spare_memory_returns_with_the_last_slice() {
         let lengths = [0, 1, POOLED_BYTES_MIN + 1, POOLED_BYTES_MIN, POOL_BYTES + 1];
         for (buffer, length) in lengths.map(Buffer::take).iter().zip(lengths) {
             assert_eq!((buffer.len(), buffer.as_ptr().addr() % PAGE_BYTES), (length, 0));
         }
-    }
-
-    #[test]
-    fn spare_memory_runs_out_and_returns_with_the_last_slice() {
         let take = || Buffer::take_spare(SPARE_BYTES / 2 + 1);
         let slice = take().unwrap().freeze().slice(5..9);
         assert!(take().is_none());

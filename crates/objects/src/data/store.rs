@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 use tracing::Instrument as _;
 
 /// Pieces that wait for a storage node to take them.
-const PIECES_WAITING: usize = 2;
+const PIECES_WAITING: usize = 1;
 /// Blobs of one upload that are being stored at a time: one takes bytes while the one before it is synced.
 const BLOBS_IN_FLIGHT: usize = 2;
 

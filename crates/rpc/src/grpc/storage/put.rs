@@ -19,6 +19,9 @@ pub(super) const PATH: &str = "/esker.storage.v1.Storage/Put";
 /// The number of `PutMessage.piece`.
 pub(super) const PIECE_FIELD: u8 = 2;
 
+/// Room for a piece and the end, so that a small blob leaves in one write.
+const QUEUED_MAX: usize = 2;
+
 type Queue = mpsc::Sender<Encoded>;
 
 /// Sends a blob, as fast as the node takes it. Dropping this ends the call.
@@ -28,8 +31,7 @@ pub(super) async fn send(
     kind: PutKind,
     body: BlobBody,
 ) -> Result<u64, StorageError> {
-    // Room for a piece and the end, so that a small blob leaves in one write.
-    let (queue, mut queued) = mpsc::channel(2);
+    let (queue, mut queued) = mpsc::channel(QUEUED_MAX);
     let messages = stream::iter([opening(blob, kind)]).chain(stream::poll_fn(move |cx| queued.poll_recv(cx)));
     let mut call = pin!(async {
         let mut reply = framing::call(channel, PATH, messages).await?;
@@ -72,8 +74,13 @@ async fn feed(queue: Queue, mut body: BlobBody) -> Result<(), StorageError> {
     while let Some(bytes) = body.next().await {
         let bytes = bytes.map_err(|BodyAborted| StorageError::Aborted)?;
         for bytes in piece::cut(bytes) {
+            let is_mid_blob = length > 0 && bytes.len() == piece::PIECE_BYTES_MAX;
             length += bytes.len() as u64;
             push(&queue, Encoded::piece(PIECE_FIELD, piece::seal(bytes))).await?;
+            if is_mid_blob {
+                // Until the node takes this piece, the next one would only wait in memory.
+                drop(room(&queue, QUEUED_MAX).await?);
+            }
         }
     }
     let end = proto::PutMessage { part: Some(Part::End(proto::PutEnd { length })) };
@@ -81,8 +88,13 @@ async fn feed(queue: Queue, mut body: BlobBody) -> Result<(), StorageError> {
 }
 
 async fn push(queue: &Queue, message: Encoded) -> Result<(), StorageError> {
-    match timeout(IDLE_LIMIT, queue.send(message)).await {
-        Ok(Ok(())) => Ok(()),
+    room(queue, 1).await?.next().expect("one place is reserved").send(message);
+    Ok(())
+}
+
+async fn room(queue: &Queue, places: usize) -> Result<mpsc::PermitIterator<'_, Encoded>, StorageError> {
+    match timeout(IDLE_LIMIT, queue.reserve_many(places)).await {
+        Ok(Ok(permits)) => Ok(permits),
         // The call has ended; its answer says why, and this is dropped.
         Ok(Err(_)) => std::future::pending().await,
         Err(_) => Err(StorageError::Unavailable("the node takes no bytes".to_owned())),
