@@ -3,7 +3,7 @@
 use super::setup::Layout;
 use crate::client::sign::Payload;
 use crate::runs::context::{Context, RunError};
-use esker_env::{Clock as _, Disk as _, OsDisk, SystemClock};
+use esker_env::{Buffer, Clock as _, Disk as _, OsDisk, SystemClock};
 use esker_md5::{Feed, Md5, update_all};
 use rustix::fs::{FallocateFlags, Mode, OFlags};
 use std::fs::File;
@@ -17,8 +17,6 @@ const BLOCK_BYTES: usize = 256 << 10;
 const DISK_BLOCK_BYTES: usize = 1 << 20;
 /// Requests that the disk has at once.
 const DISK_THREADS: usize = 8;
-/// Of the buffers of direct IO.
-const ALIGNMENT: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Limit {
@@ -66,14 +64,14 @@ impl Limit {
     /// Sequential, direct IO, unlike the disk floor's: filling the page cache can be slower than the disk.
     fn disk(self, cx: &Context, bytes: usize) -> Result<f64, RunError> {
         let (dir, blocks) = (cx.directory()?, bytes.div_ceil(DISK_THREADS * DISK_BLOCK_BYTES));
-        let random = Payload::of_size(DISK_BLOCK_BYTES + ALIGNMENT);
+        let random = Payload::of_size(DISK_BLOCK_BYTES);
         let pass = |limit: Limit, thread: usize| {
             let flags = OFlags::RDWR | OFlags::CREATE | OFlags::DIRECT;
             let file =
                 File::from(rustix::fs::open(dir.join(thread.to_string()), flags, Mode::RUSR | Mode::WUSR)?);
-            let mut buffer = random.bytes().to_vec();
-            let start = buffer.as_ptr().align_offset(ALIGNMENT);
-            let (block, length) = (&mut buffer[start..][..DISK_BLOCK_BYTES], blocks * DISK_BLOCK_BYTES);
+            // On a huge page, as Esker's are. A request in hundreds of pieces can halve a virtual disk's rate.
+            let (block, length) = (&mut *Buffer::take(DISK_BLOCK_BYTES), blocks * DISK_BLOCK_BYTES);
+            block.copy_from_slice(random.bytes());
             let mut offsets = (0..length as u64).step_by(DISK_BLOCK_BYTES);
             if limit == Limit::DiskRead {
                 offsets.try_for_each(|offset| file.read_exact_at(block, offset))?;
