@@ -124,7 +124,11 @@ async fn beside_peers(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Err
         );
     }
     let report =
-        peers::compare(cx, args.disks(), |name| args.chooses(name), |name| eprintln!("{name}")).await?;
+        peers::compare(cx, args.disks(), |name| args.chooses(name), |name| eprintln!("{name}")).await;
+    if !report.failures.is_empty() {
+        print!("{}", report.markdown());
+        return Err(report.failures.join("\n").into());
+    }
     if report.is_empty() {
         return Err(format!(
             "no load's name contains {:?}; try 'six disks', 'HTTPS+PUT 16 MiB', spinning, mixed, memory or start",

@@ -1,9 +1,10 @@
-//! The memory of Esker's largest process while many large transfers go through one node.
+//! The memory of Esker's largest process under many large transfers.
 
+use super::bodies::Bodies;
 use super::setup::{Layout, Setup};
-use super::stores;
+use super::stores::{self, Store};
 use crate::client::drive::{Until, Work};
-use crate::client::sign::{Call, Payload};
+use crate::client::sign::Call;
 use crate::runs::context::{Context, RunError};
 
 const CLIENTS: usize = 64;
@@ -11,31 +12,45 @@ const CLIENTS: usize = 64;
 const OBJECT_MIB: usize = 24;
 const TARGET_MIB: u64 = 512;
 
-/// Says what the peak was in each setup.
-pub(super) async fn measure(cx: &Context) -> Result<String, RunError> {
-    let mut peaks = Vec::new();
+/// A table of the peak in each setup.
+pub(super) async fn measure(cx: &Context, progress: impl Fn(&str)) -> Result<String, RunError> {
+    let mut table = format!(
+        "| {CLIENTS} uploads and then downloads of {OBJECT_MIB} MiB | largest process (≤ {TARGET_MIB} MiB) | with as many \
+         through every node |\n|---|---|---|\n"
+    );
     for setup in Setup::ALL.into_iter().filter(|setup| setup.layout != Layout::Spinning) {
-        let peak = peak_bytes(cx, setup).await? >> 20;
-        let bold = if peak > TARGET_MIB { "**" } else { "" };
-        peaks.push(format!("{bold}{peak} MiB{bold} ({setup})"));
+        for store in stores::start(cx, setup, OBJECT_MIB << 20, &[]).await? {
+            let name = format!("{setup}: {}", store.name);
+            progress(&format!("memory, {name}"));
+            let peak = peak_bytes(&store, 1).await.map_err(|error| store.failed(&error))? >> 20;
+            let bold = if peak > TARGET_MIB { "**" } else { "" };
+            let note = match store.codable_and_uncoded().await? {
+                (_, 0.0) => String::new(),
+                (codable, uncoded) => format!(" ({:.0} % uncoded)", 100.0 * uncoded / codable),
+            };
+            let all = match store.processes.len() {
+                1 => String::new(),
+                nodes => format!(
+                    "{} MiB",
+                    peak_bytes(&store, nodes).await.map_err(|error| store.failed(&error))? >> 20
+                ),
+            };
+            table += &format!("| {name} | {bold}{peak} MiB{bold}{note} | {all} |\n");
+        }
     }
-    Ok(format!(
-        "With {CLIENTS} concurrent uploads and then downloads of {OBJECT_MIB} MiB through one node, the largest process takes {}. \
-         The goal is at most {TARGET_MIB} MiB.\n",
-        peaks.join(", ")
-    ))
+    Ok(table)
 }
 
-async fn peak_bytes(cx: &Context, setup: Setup) -> Result<u64, RunError> {
-    let (store, body) =
-        (stores::start(cx, setup, 0, &[]).await?.remove(0), Payload::of_size(OBJECT_MIB << 20));
-    let put = |number: u64| Call::put(format!("/bench/{number}"), &body);
+/// With clients at so many of the nodes.
+async fn peak_bytes(store: &Store, nodes: usize) -> Result<u64, RunError> {
+    let (bodies, clients) = (Bodies::new(OBJECT_MIB << 20), CLIENTS * nodes);
+    let put = |number: u64| Call::put(format!("/bench/{number}"), &bodies.nth(number));
     let get = |number: u64| Call::get(format!("/bench/{number}"));
     // The first download bypasses the page cache, and the second fills it.
     for work in [Work::new(&put), Work::new(&get), Work::new(&get)] {
         let mut subject = store.subject(work);
-        subject.processes.truncate(1);
-        subject.run(CLIENTS, Until::Requests(CLIENTS as u64)).await?;
+        subject.processes.truncate(nodes);
+        subject.run(clients, Until::Requests(clients as u64)).await?;
     }
     store.processes.iter().try_fold(0, |peak, process| Ok(process.rss_peak_bytes()?.max(peak)))
 }

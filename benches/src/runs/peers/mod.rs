@@ -18,6 +18,7 @@ pub use isolation::{Disks, isolated, set_up_network};
 pub use report::Report;
 
 use super::context::{Context, RunError};
+use super::texts;
 use loads::Load;
 use others::Peer;
 use setup::{Layout, Setup};
@@ -28,16 +29,13 @@ pub fn is_any_installed() -> bool {
 }
 
 /// Measures the loads that `chosen` accepts by name, such as `one node: PUT 4 KiB, 16 clients` or `mixed`. Must run
-/// [in a network of its own](isolated).
-///
-/// # Errors
-/// A store did not start, or failed a request.
+/// [in a network of its own](isolated). A store that fails ends only its part of the run.
 pub async fn compare(
     cx: &Context,
     disks: Disks,
     chosen: impl Fn(&str) -> bool,
     progress: impl Fn(&str),
-) -> Result<Report, RunError> {
+) -> Report {
     let mut report = Report::default();
     let mut peers = Vec::new();
     for peer in Peer::ALL {
@@ -53,26 +51,47 @@ pub async fn compare(
         let loads: Vec<&Load> = Load::of(setup).iter().filter(|load| chosen(&name(load))).collect();
         // Loads of one size share their stores, which take long to start.
         for loads in loads.chunk_by(|one, other| one.size == other.size) {
-            let stores = stores::start(cx, setup, loads[0].size, &peers).await?;
-            for load in loads {
-                progress(&name(load));
-                report.comparisons.push(load.measure(cx, setup, &stores).await?);
-            }
+            let part = async |report: &mut Report| {
+                let stores = stores::start(cx, setup, loads[0].size, &peers).await?;
+                for load in loads {
+                    progress(&name(load));
+                    report.comparisons.push(load.measure(cx, setup, &stores).await?);
+                }
+                Ok(())
+            };
+            attempt(&mut report, &format!("{setup}: {}", texts::size(loads[0].size)), part).await;
         }
     }
     if chosen("mixed") {
-        for store in stores::start(cx, Setup::http(Layout::ThreeNodes), 0, &peers).await? {
-            progress(&format!("mixed: {}", store.name));
-            report.mixed.push(mixed::measure(cx, &store).await.map_err(|error| store.failed(&error))?);
-        }
+        let part = async |report: &mut Report| {
+            for store in stores::start(cx, Setup::http(Layout::ThreeNodes), 0, &peers).await? {
+                progress(&format!("mixed: {}", store.name));
+                report.mixed.push(mixed::measure(cx, &store).await.map_err(|error| store.failed(&error))?);
+            }
+            Ok(())
+        };
+        attempt(&mut report, "mixed", part).await;
     }
     if chosen("memory") {
-        progress("memory");
-        report.remarks.push(memory::measure(cx).await?);
+        let part = async |report: &mut Report| {
+            memory::measure(cx, &progress).await.map(|it| report.remarks.push(it))
+        };
+        attempt(&mut report, "memory", part).await;
     }
     if chosen("start") && peers.contains(&Peer::Minio) {
         progress("start");
-        report.remarks.push(start::measure(cx).await?);
+        let part = async |report: &mut Report| start::measure(cx).await.map(|it| report.remarks.push(it));
+        attempt(&mut report, "start", part).await;
     }
-    Ok(report)
+    report
+}
+
+async fn attempt(
+    report: &mut Report,
+    name: &str,
+    part: impl AsyncFnOnce(&mut Report) -> Result<(), RunError>,
+) {
+    if let Err(error) = part(report).await {
+        report.failures.push(format!("{name}: {error}"));
+    }
 }

@@ -19,6 +19,8 @@ pub struct Report {
     pub(super) mixed: Vec<Mixed>,
     /// Paragraphs for the results that need no table.
     pub(super) remarks: Vec<String>,
+    /// The parts of the run that ended early, and why.
+    pub failures: Vec<String>,
 }
 
 /// All stores under one load.
@@ -235,6 +237,7 @@ pub(super) mod tests {
             versions: vec![("SeaweedFS", None)],
             comparisons: vec![comparison],
             mixed: Vec::new(),
+            failures: Vec::new(),
             remarks: Vec::new(),
         }
     }

@@ -48,6 +48,8 @@ pub(super) struct Store {
     pub(super) bodies: Cell<u64>,
     /// Whether it has the objects that GETs read.
     pub(super) is_filled: Cell<bool>,
+    /// [`Store::codable_and_uncoded`] of the probes at its start.
+    probed: (f64, f64),
     /// Whom its clients trust; none for plain HTTP.
     tls: Option<ClientTls>,
     _sockets: Sockets,
@@ -116,8 +118,8 @@ impl Launcher {
         };
         let drives = Drives { dirs, _mounts: self.spinning.clone() };
         let tls = self.tls.as_ref().map(|tls| tls.trust.clone());
-        let (processes, bodies, is_filled, _sockets) = Default::default();
-        Ok(Store { name, role, processes, bodies, is_filled, tls, _sockets, drives })
+        let (processes, bodies, is_filled, probed, _sockets) = Default::default();
+        Ok(Store { name, role, processes, bodies, is_filled, probed, tls, _sockets, drives })
     }
 
     async fn esker(&self, cx: &Context, name: &'static str, role: Role) -> Result<Store, RunError> {
@@ -133,6 +135,7 @@ impl Launcher {
         };
         store.await_service(None).await?;
         store.await_coding(self.layout).await?;
+        store.probed = store.codable_and_uncoded().await?;
         Ok(store)
     }
 
@@ -222,7 +225,7 @@ impl Store {
             coded += metric(node, CODED_ON_ARRIVAL).await?;
             uncoded += metric(node, FALLEN_BACK).await?;
         }
-        Ok((coded + uncoded, uncoded))
+        Ok((coded + uncoded - self.probed.0, uncoded - self.probed.1))
     }
 
     /// Names this store in an error.
