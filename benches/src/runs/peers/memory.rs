@@ -22,23 +22,32 @@ pub(super) async fn measure(cx: &Context, progress: impl Fn(&str)) -> Result<Str
         for store in stores::start(cx, setup, OBJECT_MIB << 20, &[]).await? {
             let name = format!("{setup}: {}", store.name);
             progress(&format!("memory, {name}"));
-            let peak = peak_bytes(&store, 1).await.map_err(|error| store.failed(&error))? >> 20;
+            let (peak, note) = pass(&store, 1).await.map_err(|error| store.failed(&error))?;
             let bold = if peak > TARGET_MIB { "**" } else { "" };
-            let note = match store.codable_and_uncoded().await? {
-                (_, 0.0) => String::new(),
-                (codable, uncoded) => format!(" ({:.0} % uncoded)", 100.0 * uncoded / codable),
-            };
             let all = match store.processes.len() {
                 1 => String::new(),
-                nodes => format!(
-                    "{} MiB",
-                    peak_bytes(&store, nodes).await.map_err(|error| store.failed(&error))? >> 20
-                ),
+                // A store may refuse this overload, which must not cost the other rows.
+                nodes => match pass(&store, nodes).await {
+                    Ok((peak, note)) => format!("{peak} MiB{note}"),
+                    Err(error) => format!("failed: {}", error.to_string().replace(['|', '\n'], " ")),
+                },
             };
             table += &format!("| {name} | {bold}{peak} MiB{bold}{note} | {all} |\n");
         }
     }
     Ok(table)
+}
+
+/// The peak in MiB, and a note on the uploads of this pass that fell back to replicas.
+async fn pass(store: &Store, nodes: usize) -> Result<(u64, String), RunError> {
+    let before = store.codable_and_uncoded().await?;
+    let peak = peak_bytes(store, nodes).await? >> 20;
+    let after = store.codable_and_uncoded().await?;
+    let note = match (after.0 - before.0, after.1 - before.1) {
+        (_, 0.0) => String::new(),
+        (codable, uncoded) => format!(" ({:.0} % uncoded)", 100.0 * uncoded / codable),
+    };
+    Ok((peak, note))
 }
 
 /// With clients at so many of the nodes.
