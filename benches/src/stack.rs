@@ -194,6 +194,7 @@ async fn start(dir: PathBuf, stop: CancellationToken) -> Result<(SocketAddr, Sta
         probe: Arc::new(Silent),
         control: None,
         client_requests: Arc::default(),
+        live_trace: Arc::default(),
     };
     let settings =
         esker_gateway::Settings { region: REGION.to_owned(), ..esker_gateway::Settings::default() };

@@ -152,6 +152,19 @@ def use_mirrors(browser: Browser) -> None:
     browser.sees("Following")
 
 
+def use_trace(browser: Browser) -> None:
+    """A refusal appears by itself, and what is being typed stays."""
+    follow(browser, "trace")
+    browser.fill("status", "4xx")
+    browser.press("Filter")
+    browser.sees("No requests yet")
+    browser.fill("user", "half-typed")
+    assert Store.esker().send("GET", "/photos/%3Cb%3Emissing").status == 404
+    browser.sees("photos/<b>missing\nNoSuchKey")
+    assert browser.find("#filter-user").get_attribute("value") == "half-typed"
+    examine(browser, "trace")
+
+
 def follow(browser: Browser, page: str) -> None:
     """Goes to a page within the document, as links do, so that axe stays loaded."""
     script = (
@@ -193,4 +206,5 @@ if __name__ == "__main__":
         examine(chromium, "lifecycle-preview")
         use_snapshots(chromium)
         use_mirrors(chromium)
+        use_trace(chromium)
     print("ok")

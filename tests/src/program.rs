@@ -1,8 +1,10 @@
 //! Programs of other people's making, run against a server: Python scripts with boto3, and the AWS CLI.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
+use crate::output::Output;
 use crate::server::{
     ACCESS_KEY, REGION, SECRET_KEY, Server, binary, esker, scratch_dir, target_dir, tls_file,
 };
@@ -32,6 +34,50 @@ impl Finished {
     pub fn failure(self) -> String {
         assert_ne!(self.code, Some(0), "stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
         self.stderr
+    }
+}
+
+/// A command that goes on until it is dropped.
+pub struct Running {
+    child: Child,
+    /// Standard output.
+    pub stdout: Output,
+    /// Standard error.
+    pub stderr: Output,
+}
+
+impl Running {
+    const PATIENCE: Duration = Duration::from_secs(60);
+
+    /// Starts it.
+    pub fn start(command: &mut Command) -> Running {
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+        let (stdout, stderr) = (Output::default(), Output::default());
+        stdout.collect(child.stdout.take().expect("piped"));
+        stderr.collect(child.stderr.take().expect("piped"));
+        Running { child, stdout, stderr }
+    }
+
+    /// Waits for a text on standard error.
+    #[track_caller]
+    pub fn await_note(&self, text: &str) {
+        let found = self.stderr.await_text(text, Running::PATIENCE);
+        assert!(found.is_ok(), "no {text:?} in {:?}", self.stderr.lines());
+    }
+
+    /// The first line of standard output with this text.
+    #[track_caller]
+    pub fn await_output(&self, text: &str) -> String {
+        let found = self.stdout.await_text(text, Running::PATIENCE);
+        assert!(found.is_ok(), "no {text:?} in {:?}: {:?}", self.stdout.lines(), self.stderr.lines());
+        found.unwrap_or_default()
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 

@@ -30,6 +30,7 @@ mod report;
 mod snapshots;
 mod targets;
 pub mod terminal;
+mod trace;
 mod undo;
 mod usage;
 
@@ -121,6 +122,9 @@ pub enum Command {
     /// Establishes the buckets, users and settings that a TOML file declares
     #[command(after_help = declaration::command::HELP)]
     Apply(Box<Invocation<declaration::command::Apply>>),
+    /// Prints the requests of all gateways as they happen, with the reason of each refusal
+    #[command(after_help = trace::HELP)]
+    Trace(Box<Invocation<trace::Trace>>),
     /// Puts a load on any S3 endpoint and reports how it was answered
     #[command(after_help = bench::HELP)]
     Bench(Box<bench::Bench>),
@@ -149,6 +153,7 @@ impl Command {
             Command::Mirror(given) => finish(given.dispatch(host, mirror::run)),
             Command::Fork(given) => finish(given.run(host, snapshots::run_fork)),
             Command::Changes(given) => finish(given.run(host, changes::run)),
+            Command::Trace(given) => finish(given.run(host, trace::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),
             Command::History(given) => finish(given.run(host, undo::run_history)),

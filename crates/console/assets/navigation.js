@@ -111,8 +111,20 @@ addEventListener("popstate", () => {
   if (shownUrl !== location.pathname + location.search) visit(location.href);
 });
 
+/** Replaces only this part of the page, so that fields keep what is being typed. */
+async function refreshPart(part) {
+  if (isBusy() || !getSelection().isCollapsed && part.contains(getSelection().anchorNode)) return;
+  const loaded = await fetch(location.href).then(async (reply) => parse(await reply.text(), "text/html")).catch(() => null);
+  if (!loaded || !part.isConnected) return;
+  const fresh = loaded.getElementById(part.id);
+  if (!fresh) return refresh();
+  part.replaceWith(fresh);
+  document.dispatchEvent(new Event("page"));
+}
+
 (async function poll() {
-  if (find("[data-poll]") && !document.hidden) await refresh();
+  const polled = !document.hidden && find("[data-poll]");
+  if (polled) await (polled.dataset.poll === "part" ? refreshPart(polled) : refresh());
   setTimeout(poll, 1000);
 })();
 

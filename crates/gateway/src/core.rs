@@ -2,7 +2,7 @@
 
 use crate::document_room::DocumentRoom;
 use crate::key_uses::KeyUses;
-use crate::request_trace::AuditLog;
+use crate::request_trace::{AuditLog, LiveTrace};
 use crate::settings::Settings;
 use crate::throttle::Throttle;
 use esker_objects::Objects;
@@ -20,6 +20,7 @@ pub(crate) struct Core {
     pub(crate) settings: Settings,
     /// None: there is no audit log.
     pub(crate) audit: Option<Arc<AuditLog>>,
+    pub(crate) live_trace: Arc<LiveTrace>,
     pub(crate) key_uses: KeyUses,
     pub(crate) documents: DocumentRoom,
     pub(crate) throttle: Arc<Throttle>,

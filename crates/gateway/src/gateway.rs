@@ -6,7 +6,7 @@ use crate::document_room::DocumentRoom;
 use crate::health::{ConsoleContent, HealthService, Probe, health_limits};
 use crate::key_uses::KeyUses;
 use crate::net::{Port, serve};
-use crate::request_trace::{AuditLog, AuditSink};
+use crate::request_trace::{AuditLog, AuditSink, LiveTrace};
 use crate::service::{LocalClient, S3Service, WebsitePort};
 use crate::settings::{Limits, Settings};
 use crate::telemetry::RequestMeter;
@@ -49,6 +49,8 @@ pub struct Components {
     pub control: Option<Arc<dyn AdminApi>>,
     /// Counts requests, so that background work can yield to them.
     pub client_requests: Arc<AtomicU64>,
+    /// Takes the requests that operators follow. `control` reads it.
+    pub live_trace: Arc<LiveTrace>,
 }
 
 impl fmt::Debug for Components {
@@ -100,6 +102,7 @@ impl Gateway {
             probe,
             control,
             client_requests,
+            live_trace,
         } = components;
         let (limits, tls) = (settings.limits.clone(), settings.tls.clone());
         let components = esker_objects::Components { metadata, storage, identity_keys, clock, random };
@@ -113,6 +116,7 @@ impl Gateway {
             key_uses: KeyUses::new(Arc::clone(&objects)),
             documents: DocumentRoom::default(),
             client_requests,
+            live_trace,
             jobs: std::sync::OnceLock::new(),
             stopping: CancellationToken::new(),
             objects,

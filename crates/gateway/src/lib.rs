@@ -53,7 +53,7 @@ pub use oidc::{CodeGrant, Redeemed};
 pub use operator::NodeCall;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};
-pub use request_trace::{ACCESS_LOG, AuditSink};
+pub use request_trace::{ACCESS_LOG, AuditSink, LiveTrace};
 pub use service::{LocalClient, SignInError};
 pub use settings::{AccessLog, Acls, Limits, Ports, PrivateIssuer, Settings, SignatureV2, Transitions};
 pub use sqs::input::SqsInput;

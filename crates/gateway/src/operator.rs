@@ -6,6 +6,7 @@ mod backup;
 use crate::core::Core;
 use crate::reply::{Reply, json};
 use crate::{account_quota, groups, keys};
+use esker_client::api::trace::TracePoll;
 use esker_client::api::{Call, Row, sorted};
 use esker_objects::observer::audited;
 use esker_rpc::{
@@ -101,6 +102,7 @@ fn admin_request(call: Call, given: &Parameters) -> Result<AdminRequest, S3Error
     Ok(match call {
         Call::Status => Status,
         Call::MetricHistory => MetricHistory(given.node()?),
+        Call::Trace => Trace(serde_json::json!(TracePoll::parse(&given.0)?).to_string()),
         Call::UpgradeStatus => UpgradeStatus,
         Call::FinishUpgrade => FinishUpgrade,
         Call::AddNode => Add(given.required("address")?.to_owned()),

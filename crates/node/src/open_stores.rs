@@ -44,6 +44,8 @@ pub struct World {
     pub client_requests: Arc<AtomicU64>,
     /// The samples of the process's metrics, as a JSON array.
     pub metric_history: Render,
+    /// The requests of this process's gateway that operators follow.
+    pub live_trace: Arc<esker_gateway::LiveTrace>,
 }
 
 impl World {
@@ -58,6 +60,7 @@ impl World {
             erasure_memory: ErasureMemory::default(),
             client_requests: Arc::default(),
             metric_history: Arc::new(|| "[]".to_owned()),
+            live_trace: Arc::default(),
         }
     }
 }

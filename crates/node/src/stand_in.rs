@@ -128,6 +128,7 @@ impl StandIn {
             probe: self.probe.clone(),
             control: Some(self.control.clone()),
             client_requests: world.client_requests.clone(),
+            live_trace: world.live_trace.clone(),
         })
     }
 }

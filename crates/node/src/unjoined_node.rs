@@ -112,7 +112,7 @@ impl UnjoinedNode {
                 address_book.clone(),
                 others.clone(),
                 waiting.clone(),
-                world.metric_history.clone(),
+                world,
             );
             let stop = CancellationToken::new();
             let accepted = match attachment {

@@ -28,7 +28,7 @@ pub enum Stage {
     Send,
 }
 
-/// What only the audit log wants to know of a request.
+/// What only the audit log and the live trace want to know of a request.
 #[derive(Default)]
 pub struct AuditNotes {
     /// Whether the request would change something.

@@ -32,6 +32,8 @@ pub enum AdminRequest {
     Status,
     /// The last day of a node's metrics.
     MetricHistory(NodeId),
+    /// A poll of the live trace at all gateways, as JSON.
+    Trace(String),
     /// Has the empty node at an address, which waits for it, join this node's cluster.
     Add(String),
     /// Begins to move a node's data and votes away.

@@ -87,6 +87,11 @@ pub trait Control: AdminApi {
         Err(ControlError::Refused("this node can't do that".to_owned()))
     }
 
+    /// Answers [a poll](crate::AdminRequest::Trace) for the gateway of this node's process. Asks nobody.
+    async fn trace(&self, _: String) -> Result<String, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
+
     /// The key that seals the secrets of access keys, for a node of the same cluster.
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
         Err(ControlError::Unavailable("this node does not have the identity key".to_owned()))

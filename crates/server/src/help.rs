@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 /// The headings of the list of commands. Tests and the release script find the commands below headings that end like this.
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Node commands", &["server", "admin", "health", "split-disks"]),
+    ("Node commands", &["server", "admin", "health", "trace", "split-disks"]),
     (
         "Data commands",
         &[

@@ -610,6 +610,7 @@ fn components(
         probe,
         control: Some(backend.control.clone()),
         client_requests: world.client_requests.clone(),
+        live_trace: world.live_trace.clone(),
     }
 }
 

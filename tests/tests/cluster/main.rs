@@ -23,6 +23,7 @@ mod health;
 mod index_disks;
 mod joining;
 mod lists;
+mod live_trace;
 mod losses;
 mod mirrors;
 mod objects;

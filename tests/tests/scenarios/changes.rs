@@ -2,13 +2,12 @@
 
 use e2e::bucket::unique_name;
 use e2e::http::send;
-use e2e::output::Output;
-use e2e::program::{Finished, run, script_passes};
+use e2e::program::{Finished, Running, run, script_passes};
 use e2e::request::{Request, path_of};
 use e2e::server::{ACCESS_KEY, Options, SECRET_KEY, Server, esker, scratch_dir};
 use e2e::wait::eventually;
 use serde_json::{Value, json};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -53,42 +52,15 @@ fn await_reader(server: &Server, name: &str, member: &str, value: &Value) {
     found.unwrap_or_else(|why| panic!("{why}"));
 }
 
-/// A running `esker changes --follow`. Dropping it kills it.
-struct Follower {
-    child: Child,
-    stdout: Output,
-    stderr: Output,
+fn follow(server: &Server, user: [&str; 2], args: &str) -> Running {
+    Running::start(&mut command(server, user, &format!("changes {args} --follow --json")))
 }
 
-impl Follower {
-    fn start(server: &Server, user: [&str; 2], args: &str) -> Follower {
-        let mut follow = command(server, user, &format!("changes {args} --follow --json"));
-        let mut child = follow.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
-        let (stdout, stderr) = (Output::default(), Output::default());
-        stdout.collect(child.stdout.take().expect("piped"));
-        stderr.collect(child.stderr.take().expect("piped"));
-        Follower { child, stdout, stderr }
-    }
-
-    #[track_caller]
-    fn await_note(&self, text: &str) {
-        assert!(self.stderr.await_text(text, PATIENCE).is_ok(), "no {text:?} in {:?}", self.stderr.lines());
-    }
-
-    /// All keys that it has printed, once this is one of them.
-    #[track_caller]
-    fn await_key(&self, key: &str) -> Vec<String> {
-        let found = self.stdout.await_text(&format!(r#""key":"{key}""#), PATIENCE);
-        assert!(found.is_ok(), "no {key} in {:?}: {:?}", self.stdout.lines(), self.stderr.lines());
-        members(&self.stdout.lines().join("\n"), "key")
-    }
-}
-
-impl Drop for Follower {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// All keys that a follower has printed, once this is one of them.
+#[track_caller]
+fn await_key(follower: &Running, key: &str) -> Vec<String> {
+    follower.await_output(&format!(r#""key":"{key}""#));
+    members(&follower.stdout.lines().join("\n"), "key")
 }
 
 #[test]
@@ -104,8 +76,8 @@ fn a_reader_misses_nothing_when_the_server_or_the_command_is_killed_and_is_told_
         root(&server, line).success();
     }
     put(&server, "photos", "a");
-    let named = Follower::start(&server, ROOT, "photos --reader index");
-    let unnamed = Follower::start(&server, ROOT, "photos");
+    let named = follow(&server, ROOT, "photos --reader index");
+    let unnamed = follow(&server, ROOT, "photos");
     named.await_note("following");
     unnamed.await_note("following");
     server.kill9();
@@ -113,8 +85,8 @@ fn a_reader_misses_nothing_when_the_server_or_the_command_is_killed_and_is_told_
     unnamed.await_note("retrying");
     server.restart();
     put(&server, "photos", "b");
-    assert_eq!(named.await_key("b"), ["a", "b"]);
-    assert_eq!(unnamed.await_key("b"), ["b"]);
+    assert_eq!(await_key(&named, "b"), ["a", "b"]);
+    assert_eq!(await_key(&unnamed, "b"), ["b"]);
     await_reader(&server, "index", "unread", &json!(0));
     drop((named, unnamed));
 
@@ -227,17 +199,17 @@ fn a_limited_user_follows_a_prefix_and_uses_only_their_own_readers() {
     );
 
     let public = format!("{bucket}/public/");
-    let too_early = Follower::start(&server, user, &public);
+    let too_early = follow(&server, user, &public);
     too_early.await_note("esker:FollowBucket");
     too_early.await_note("NoSuchChangeFeed");
     // Root's lease opens the feed.
-    Follower::start(&server, ROOT, &bucket).await_note("following");
-    let follower = Follower::start(&server, user, &public);
+    follow(&server, ROOT, &bucket).await_note("following");
+    let follower = follow(&server, user, &public);
     follower.await_note("following");
     for key in ["private/a", "public/b"] {
         put(&server, &bucket, key);
     }
-    assert_eq!(follower.await_key("public/b"), ["public/b"]);
+    assert_eq!(await_key(&follower, "public/b"), ["public/b"]);
     for line in ["changes @", "changes @/private/", "reader add @ mine", "reader list @"] {
         assert!(as_user(line).failure().contains("AccessDenied"), "{line}");
     }

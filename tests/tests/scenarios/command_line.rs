@@ -15,8 +15,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-/// The commands without `--json`, and those that need a stopped node, which `corrupt_index` and `split_disks` test.
-const NOT_COVERED: [&str; 6] = ["server", "bench", "completions", "salvage", "recover", "split-disks"];
+/// The commands without `--json`, one that never ends, and those that need a stopped node, which `corrupt_index` and `split_disks` test.
+const NOT_COVERED: [&str; 7] =
+    ["server", "bench", "trace", "completions", "salvage", "recover", "split-disks"];
 
 /// The commands whose documents were released in snake_case. All others have camelCase.
 const SNAKE_CASE: [&str; 4] = ["admin", "usage", "backup", "restore"];

@@ -17,6 +17,7 @@ pub mod snapshots;
 mod table;
 pub mod targets;
 mod time;
+pub mod trace;
 mod undo;
 mod usage;
 

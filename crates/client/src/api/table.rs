@@ -11,6 +11,7 @@ use super::mirrors::{Dismissed, Mirror, MirrorList, SourceBuckets};
 use super::row::Permission::{Any, ByResource, Root};
 use super::row::{Area, Input, Row};
 use super::targets::{Target, TargetCheck, TargetList};
+use super::trace::TracePage;
 use super::{AccountUsage, KeyList, KeyStep};
 use bytes::Bytes;
 use esker_access::Action::*;
@@ -42,6 +43,9 @@ calls! {
         Status: GET "Status" "" -> Status, Lenient, Any(&[GetStatus]), One;
         /// Returns the last day of a node's metrics, for the web console.
         MetricHistory: GET "MetricHistory" "node" -> Vec<Value>, Lenient, Any(&[GetStatus]), One;
+        /// Polls the live trace of all gateways.
+        Trace: GET "Trace" "[bucket] [prefix] [user] [operation] [status] [slower_than_millis] [after]"
+            -> TracePage, Strict, Any(&[TraceRequests]), One;
         /// Shows the format levels that the nodes know.
         UpgradeStatus: GET "UpgradeStatus" "" -> Upgrade, Lenient, Any(&[GetStatus]), One;
         /// Raises the format level, which shuts out older releases.

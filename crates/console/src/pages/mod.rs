@@ -17,6 +17,7 @@ mod restore;
 pub(crate) mod sign_in;
 pub(crate) mod single_sign_on;
 mod snapshots;
+mod trace;
 mod usage;
 mod users;
 
@@ -108,6 +109,7 @@ async fn show(name: &str, cx: &Context<'_>) -> Result<Page> {
         "group" => users::group(cx).await,
         "policy" => users::policy(cx).await,
         "cluster" => cluster::show(cx).await,
+        "trace" => trace::show(cx).await,
         "metrics" => metrics::show(cx).await,
         _ => Err(Failure::new(StatusCode::NOT_FOUND, "The console has no such page.")),
     }

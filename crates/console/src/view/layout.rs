@@ -18,6 +18,7 @@ fn sections(cx: &Context<'_>) -> impl Iterator<Item = (&'static str, &'static st
         ("Users", "users", cx.rights.on_entities(Action::ListUsers, EntityKind::User)),
         ("Cluster", "cluster", sees_cluster),
         ("Metrics", "metrics", sees_cluster),
+        ("Trace", "trace", cx.rights.on_cluster(Action::TraceRequests)),
     ];
     all.into_iter().filter_map(|(label, name, is_usable)| is_usable.then_some((label, name)))
 }

@@ -14,8 +14,7 @@ pub const ACCESS_LOG: &str = "esker_access";
 #[derive(Debug)]
 pub(crate) struct Client {
     address: IpAddr,
-    /// The length of the request's body, as the client states it.
-    received: Option<u64>,
+    received: u64,
     agent: Option<HeaderValue>,
 }
 
@@ -24,9 +23,7 @@ impl Client {
     pub(crate) fn of(headers: &HeaderMap, peer: SocketAddr, settings: &Settings) -> Option<Client> {
         (settings.access_log == AccessLog::On).then(|| Client {
             address: client_address(headers, peer, &settings.trusted_proxies),
-            received: headers
-                .get(header::CONTENT_LENGTH)
-                .and_then(|length| length.to_str().ok()?.parse().ok()),
+            received: super::announced_bytes(headers),
             agent: headers.get(header::USER_AGENT).cloned(),
         })
     }
@@ -45,7 +42,7 @@ impl Client {
             status = status.as_ref().map_or("none, the client went away", StatusCode::as_str),
             error,
             reason = notes.reason.as_deref(),
-            received = self.received.unwrap_or(0),
+            received = self.received,
             sent,
             seconds = super::rounded(took),
             agent = self.agent.as_ref().map(tracing::field::debug),

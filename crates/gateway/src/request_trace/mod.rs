@@ -8,6 +8,7 @@
 
 mod access_log;
 mod audit_log;
+mod live;
 mod span;
 mod stage_times;
 
@@ -15,6 +16,8 @@ pub use access_log::ACCESS_LOG;
 pub(crate) use access_log::Client;
 pub use audit_log::AuditSink;
 pub(crate) use audit_log::{AuditLog, Origin};
+pub use live::LiveTrace;
+pub(crate) use live::Traced;
 pub(crate) use span::{RequestId, request_span};
 
 use crate::reply::Reply;
@@ -27,7 +30,7 @@ use esker_rpc::trace;
 use esker_s3::printable::printable_lines;
 use esker_types::{BucketName, VersionId};
 use http_body::Body as _;
-use hyper::http::{StatusCode, Uri};
+use hyper::http::{HeaderMap, StatusCode, Uri, header};
 use stage_times::StageTimes;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -45,15 +48,17 @@ pub(crate) struct RequestTrace {
     client: Option<Client>,
     /// None: there is no audit log.
     audit: Option<(Arc<AuditLog>, Origin)>,
+    /// None: nobody followed the live trace when it arrived.
+    traced: Option<Box<Traced>>,
     uri: Uri,
     notes: Mutex<Notes>,
 }
 
 #[derive(Default)]
 struct Notes {
-    /// The account that it was signed for. Only noted for the access log.
+    /// The account that it was signed for. Only noted for a log or the live trace.
     account: Option<String>,
-    /// The ARN of who signed it. Only noted for the access log.
+    /// The ARN of who signed it. Only noted for a log or the live trace.
     principal: Option<String>,
     operation: Option<&'static str>,
     bucket: Option<BucketName>,
@@ -61,7 +66,7 @@ struct Notes {
     status: Option<StatusCode>,
     /// The code of the error that it is answered with.
     error: Option<&'static str>,
-    /// That error's message. Only noted for the access log.
+    /// That error's message. Only noted for a log or the live trace.
     reason: Option<String>,
     audit: AuditNotes,
     /// What counts the request until it has ended.
@@ -80,14 +85,20 @@ impl RequestTrace {
         slow_after: Option<Duration>,
         client: Option<Client>,
         audit: Option<(Arc<AuditLog>, Origin)>,
+        traced: Option<Box<Traced>>,
         uri: &Uri,
     ) -> Arc<RequestTrace> {
         let (began, clock, notes) = (clock.monotonic(), Arc::clone(clock), Mutex::default());
-        Arc::new(RequestTrace { clock, began, slow_after, client, audit, uri: uri.clone(), notes })
+        Arc::new(RequestTrace { clock, began, slow_after, client, audit, traced, uri: uri.clone(), notes })
     }
 
     fn notes(&self) -> MutexGuard<'_, Notes> {
         self.notes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the access log or the live trace gets a line for it.
+    fn is_described(&self) -> bool {
+        self.client.is_some() || self.traced.is_some()
     }
 
     fn tell_if_slow(&self, total: Duration) {
@@ -132,7 +143,7 @@ impl Observer for RequestTrace {
     }
 
     fn audit(&self, note: &mut dyn FnMut(&mut AuditNotes)) {
-        if self.audit.is_some() {
+        if self.audit.is_some() || self.traced.is_some() {
             note(&mut self.notes().audit);
         }
     }
@@ -148,9 +159,17 @@ impl Drop for RequestTrace {
         if let Some((audit, origin)) = &self.audit {
             audit.ended(*origin, &self.notes());
         }
+        if let Some(traced) = &self.traced {
+            traced.ended(&self.uri, &self.notes(), total);
+        }
         // Work that goes on in the background may hold the span for longer.
         trace::describe(|about| about.end());
     }
+}
+
+/// The length of a request's body, as the client states it.
+fn announced_bytes(headers: &HeaderMap) -> u64 {
+    headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok()).unwrap_or(0)
 }
 
 /// Seconds, to the millisecond.
@@ -161,7 +180,7 @@ fn rounded(time: Duration) -> f64 {
 /// Who signed the request that is worked on.
 pub(crate) fn signed_by(principal: &Principal) {
     observer::with(|request_trace: &RequestTrace| {
-        if request_trace.client.is_some() || request_trace.audit.is_some() {
+        if request_trace.is_described() || request_trace.audit.is_some() {
             let mut notes = request_trace.notes();
             notes.account = principal.account().map(|account| account.display_name.clone());
             notes.principal = principal.arn();
@@ -202,7 +221,7 @@ pub(crate) fn refused(code: &'static str) {
 /// Why the request that is worked on was refused.
 pub(crate) fn explained(reason: &str) {
     observer::with(|request_trace: &RequestTrace| {
-        if request_trace.client.is_some() {
+        if request_trace.is_described() {
             let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
             request_trace.notes().reason = Some(printable_lines(&reason));
         }

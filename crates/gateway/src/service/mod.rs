@@ -24,7 +24,7 @@ use crate::net::{Handler, Peer, Wire, client_address, client_scheme};
 use crate::operator;
 use crate::reply::{EXTENDED_REQUEST_ID, REQUEST_ID, Reply, ReplyExt as _, empty};
 use crate::request_body::{BodySource, RequestBody};
-use crate::request_trace::{self, Client, Origin, RequestId, RequestTrace};
+use crate::request_trace::{self, Client, Origin, RequestId, RequestTrace, Traced};
 use crate::sqs;
 use crate::telemetry::{Meter, RequestMeter};
 use crate::throttle::Throttle;
@@ -127,11 +127,18 @@ impl S3Service {
         let (id, arrived_at) = (self.core.random.u64(), self.core.now());
         let span = request_trace::request_span(&request, id, arrived_at);
         let client = Client::of(request.headers(), peer.address, settings);
-        let audit = self.core.audit.as_ref().map(|audit| {
+        let origin = || {
             let address = client_address(request.headers(), peer.address, &settings.trusted_proxies);
-            (Arc::clone(audit), Origin { request: id, at: arrived_at, address })
+            Origin { request: id, at: arrived_at, address }
+        };
+        let audit = self.core.audit.as_ref().map(|audit| (Arc::clone(audit), origin()));
+        let live = &self.core.live_trace;
+        let traced = live.is_active().then(|| {
+            let head = RequestHead::new(request.method(), request.uri(), request.headers());
+            Traced::new(live, origin(), &head, &self.hosting)
         });
-        let request_trace = RequestTrace::new(clock, settings.slow_after, client, audit, request.uri());
+        let request_trace =
+            RequestTrace::new(clock, settings.slow_after, client, audit, traced, request.uri());
         // Pinned, or each wrapper would copy all its kilobytes.
         let answer = std::pin::pin!(self.answer(request, peer, id, arrived_at));
         observer::observed(request_trace, answer).instrument(span).await

@@ -27,6 +27,7 @@ mod stakes;
 mod testing;
 mod time;
 mod tolerance;
+mod trace;
 mod unreadable;
 pub(crate) mod upgrade;
 

@@ -11,13 +11,15 @@ use crate::backup_service::BackupService;
 use crate::disks::DiskSet;
 use crate::forming::{Founding, Peers, Waiting};
 use crate::identity_key::KeyKeeper;
-use crate::open_stores::Render;
+use crate::open_stores::{Render, World};
 use crate::proposals::Proposals;
 use crate::root::RootRow;
 use async_trait::async_trait;
 use esker_client::api::cluster::AddedNode;
 use esker_cluster::stripe::{Census, Dependents, current_report};
 use esker_cluster::{ClusterView, ViewHandle};
+use esker_env::Random;
+use esker_gateway::LiveTrace;
 use esker_index::query::ErasureStatus;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
@@ -63,6 +65,8 @@ pub struct NodeControl {
     asking: Mutex<()>,
     waiting: Arc<Waiting>,
     pub(super) metrics: Render,
+    pub(super) live_trace: Arc<LiveTrace>,
+    pub(super) random: Arc<dyn Random>,
     /// The disks of the process, if it has a node for each.
     pub(crate) disks: Option<DiskSet>,
 }
@@ -73,10 +77,22 @@ impl NodeControl {
         address_book: Arc<AddressBook>,
         peers: Arc<dyn Peers>,
         waiting: Arc<Waiting>,
-        metrics: Render,
+        world: &World,
     ) -> NodeControl {
         let (member, asking) = (OnceLock::new(), Mutex::default());
-        NodeControl { founding, address_book, peers, member, asking, waiting, metrics, disks: None }
+        let World { metric_history: metrics, live_trace, random, .. } = world.clone();
+        NodeControl {
+            founding,
+            address_book,
+            peers,
+            member,
+            asking,
+            waiting,
+            metrics,
+            live_trace,
+            random,
+            disks: None,
+        }
     }
 
     /// The node is a member now.
@@ -263,6 +279,10 @@ impl Control for NodeControl {
         json(&ReplicaReply { group: report.replica(group).ok_or_else(missing)?, space })
     }
 
+    async fn trace(&self, poll: String) -> Result<String, ControlError> {
+        self.trace_own(&poll)
+    }
+
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
         let member = self.member()?;
         if !member.plain_calls.are_over() {
@@ -279,6 +299,7 @@ impl AdminApi for NodeControl {
         match request {
             AdminRequest::Status => self.collect_status().await,
             AdminRequest::MetricHistory(node) => self.metric_history(node).await,
+            AdminRequest::Trace(poll) => self.trace_all(&poll).await,
             AdminRequest::Add(address) => json(&AddedNode { node: self.add(address).await?.to_string() }),
             AdminRequest::Drain(node) => self.drain(node).await.map(empty),
             AdminRequest::Undrain(node) => self.undrain(node).await.map(empty),

@@ -19,7 +19,7 @@ All commands of `esker`. `cargo xtask docs` writes this page from the program's 
 - **A time** has the unit `s`, `m`, `h`, `d` or `w`, or its word: `90s`, `30days`, `'2 weeks'`.
 - **A bucket** is `BUCKET` or `s3://BUCKET`, and a part of one is `[s3://]BUCKET/PREFIX`. A command that acts on a whole bucket
   refuses a prefix. End a prefix with `/` to select one folder.
-- **`--json`** prints the result as one JSON document on standard output; `esker diff` and `esker changes` print one on each line.
+- **`--json`** prints the result as one JSON document on standard output; `esker diff`, `esker changes` and `esker trace` print one on each line.
   Prompts, progress and errors go to standard error. A command that fails prints a document only if it has a result, such as
   the keys that an undo skipped. Later releases only add members. Every command takes it, except `server`,
   `completions` and `bench`, whose `--json` names a file.

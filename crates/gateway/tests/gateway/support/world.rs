@@ -145,6 +145,7 @@ impl World {
             probe: Arc::new(FixedProbe),
             control: Some(Arc::new(ScriptedControl::failing(&ControlError::Refused(NO_NODE.to_owned())))),
             client_requests: Arc::default(),
+            live_trace: Arc::default(),
         };
         let shutdown = CancellationToken::new();
         let gateway = Gateway::new(components, settings);

@@ -95,6 +95,12 @@ impl Control for RemoteControl {
         text(call!(self.replica_status(proto::ReplicaStatusRequest { group: group.0.into() }), ANSWER_LIMIT))
     }
 
+    async fn trace(&self, poll: String) -> Result<String, ControlError> {
+        let why = || ControlError::Refused("it runs an older release".to_owned());
+        let no_text = |_| proto::StatusReply { result: Some(status_reply::Result::Failure(why().into())) };
+        text(call!(self.trace(proto::TraceRequest { poll }), ANSWER_LIMIT, or no_text))
+    }
+
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
         let no_key =
             |failure| proto::IdentityKeyReply { result: Some(identity_key_reply::Result::Failure(failure)) };

@@ -74,6 +74,10 @@ impl ControlCalls for Service {
         text(self.control.replica_status(GroupId(group)).await)
     }
 
+    async fn trace(&self, request: Request<proto::TraceRequest>) -> Text {
+        text(self.control.trace(request.into_inner().poll).await)
+    }
+
     async fn drain(&self, request: Request<proto::DrainRequest>) -> Done {
         done(self.control.operate(AdminRequest::Drain(NodeId(request.into_inner().node))).await)
     }
