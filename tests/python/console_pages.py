@@ -194,8 +194,8 @@ if __name__ == "__main__":
         chromium.sees("Done")
         examine(chromium, "job")
         follow(chromium, "jobs")
-        for kind in ("undo:", "garbage", "lifecycle"):
-            chromium.sees(kind)
+        for task in ("Restore photos/2026/trip/ to an earlier moment", "undo:photos:", "Apply lifecycle rules"):
+            chromium.sees(task)
         examine(chromium, "jobs")
         # The server's days last a few seconds.
         chromium.until(lambda: chromium.open(pages["usage"]) or chromium.find_elements("css selector", ".chart"))

@@ -1,6 +1,6 @@
 //! The jobs of every kind that the user may see.
 
-use super::{Outcome, jobs, mirrors};
+use super::{Outcome, job_sentences, jobs, mirrors};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::PAGE_ENTRIES;
@@ -9,68 +9,86 @@ use crate::view::format::{count, person, time_text};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
 use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::mirrors::{Mirror, MirrorState};
+use esker_s3::printable::printable;
 use maud::{Markup, html};
 
 const ACTIONS: [(&str, &str); 3] = [("pause", "Pause"), ("resume", "Resume"), ("cancel", "Cancel")];
+
+/// The cards of the page, in their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Section {
+    Attention,
+    Running,
+    Ended,
+    Upkeep,
+}
+
+impl Section {
+    fn of(job: &Job) -> Section {
+        let is_incomplete = job.state != JobStatus::Cancelled && job.unresolved() > 0;
+        match job.state {
+            JobStatus::Paused | JobStatus::Failed => Section::Attention,
+            _ if is_incomplete || job.is_failing() => Section::Attention,
+            // Such as paused schedules of snapshots.
+            _ if job.created.is_none() && job.reason.is_some() => Section::Attention,
+            _ if job.created.is_none() && !job.is_delivery() => Section::Upkeep,
+            JobStatus::Running => Section::Running,
+            _ => Section::Ended,
+        }
+    }
+}
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let mut page = cx.store.client.jobs(None, true, cx.params.get("next")).await?;
     page.sort();
     let has_mirrors = page.jobs.iter().any(Job::is_mirror);
-    let mirrors = if has_mirrors { cx.store.client.mirrors().await?.mirrors } else { Vec::new() };
+    let mut mirrors = if has_mirrors { cx.store.client.mirrors().await?.mirrors } else { Vec::new() };
+    let is_stopped = |mirror: &Mirror| matches!(mirror.state, MirrorState::Failing | MirrorState::Paused);
+    mirrors.sort_by_key(|mirror| !is_stopped(mirror));
+    let mirrors_are_first = mirrors.first().is_some_and(is_stopped);
     page.jobs.retain(|job| !job.is_mirror());
-    let (mut deliveries, others): (Vec<&Job>, Vec<&Job>) =
-        page.jobs.iter().partition(|job| job.is_delivery());
-    deliveries.sort_by_key(|job| (!job.is_failing(), job.state != JobStatus::Paused, &job.id));
-    let note = match deliveries.len() > PAGE_ENTRIES {
-        true => "Failing and paused ones come first. The command esker job list shows all.",
-        false => "",
+    // What still fails comes before what has failed.
+    page.jobs.sort_by_key(|job| job.state.has_ended());
+    let card = |section: Section, title: &str| {
+        let jobs: Vec<&Job> = page.jobs.iter().filter(|job| Section::of(job) == section).collect();
+        let note = if jobs.len() > PAGE_ENTRIES { "The command esker job list shows all." } else { "" };
+        html! { @if !jobs.is_empty() { (view::card(title, note, &table(cx, &jobs))) } }
     };
-    deliveries.truncate(PAGE_ENTRIES);
-    let (replications, deliveries): (Vec<&Job>, Vec<&Job>) =
-        deliveries.into_iter().partition(|job| job.is_replication());
-    let (mut users, cluster): (Vec<&Job>, Vec<&Job>) =
-        others.into_iter().partition(|job| job.created.is_some());
-    users.truncate(PAGE_ENTRIES);
-    let is_running = users.iter().any(|job| job.state == JobStatus::Running);
+    let is_running = page
+        .jobs
+        .iter()
+        .any(|job| job.created.is_some() && !job.is_delivery() && job.state == JobStatus::Running);
     let content = html! {
         (view::heading("Jobs", "Long work on the server. It continues if you close this page.", ""))
-        div.card data-poll[is_running] {
-            (table(cx, &users))
+        div.stack data-poll[is_running] {
+            @if mirrors_are_first { (mirrors::card(cx, &mirrors)) }
+            (card(Section::Attention, "Needs attention"))
+            (card(Section::Running, "Running"))
+            @if has_mirrors && !mirrors_are_first { (mirrors::card(cx, &mirrors)) }
+            (card(Section::Ended, "Ended"))
+            @if !has_mirrors && page.jobs.iter().all(|job| Section::of(job) == Section::Upkeep) {
+                div.card {
+                    (view::empty("No jobs", "Restoring a folder, emptying or encrypting a bucket, and batch operations run as jobs."))
+                }
+            }
             (view::next_page(page.next.as_ref().map(|next| Url::page("jobs").with("next", next))))
+            (card(Section::Upkeep, "The cluster’s own jobs"))
         }
-        @if has_mirrors { (mirrors::card(cx, &mirrors)) }
-        @if !replications.is_empty() { (view::card("Replication to other stores", note, &delivery_table(cx, &replications))) }
-        @if !deliveries.is_empty() { (view::card("Deliveries of events", note, &delivery_table(cx, &deliveries))) }
-        @if !cluster.is_empty() { (view::card("The cluster’s own jobs", "", &cluster_table(&cluster))) }
     };
     Ok(Page::new("Jobs", content))
 }
 
 fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
-    if jobs.is_empty() {
-        return view::empty(
-            "No jobs",
-            "Restoring a folder, emptying or encrypting a bucket, and batch operations run as jobs.",
-        );
-    }
     html! {
-        table {
-            thead {
-                tr {
-                    th { "Job" } th { "State" } th.number.wide { "Changed" } th.wide { "Started" } th.wide { "By" }
-                    (view::untitled("Actions"))
-                }
-            }
+        table.jobs {
+            thead.unseen { tr { th { "Job" } th { "State" } th { "Actions" } } }
             tbody {
-                @for job in jobs {
+                @for job in jobs.iter().take(PAGE_ENTRIES) {
                     tr {
-                        td.name { (name(job)) " " span.muted { (job.subject()) } }
-                        td.text { (state(job)) (problems(job)) }
-                        td.number.wide { (count(job.changed)) }
-                        td.wide.muted { (time_text(job.created.as_deref().unwrap_or_default())) }
-                        td.wide.muted { (person(job.creator.as_deref().unwrap_or_default())) }
-                        td { (buttons(cx, job)) }
+                        td.name { (name(job)) (facts(job)) (problems(job)) }
+                        td { @if Section::of(job) != Section::Upkeep { (state(job)) } }
+                        td.row-actions { (buttons(cx, job)) }
                     }
                 }
             }
@@ -78,28 +96,22 @@ fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
     }
 }
 
-fn delivery_table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
-    let parameter = |job: &Job, name: &str| job.parameters.get(name).cloned().unwrap_or_default();
+/// Who started it and how far it is, with the id that commands take.
+fn facts(job: &Job) -> Markup {
+    let done = match job.kind.as_str() {
+        _ if job.is_delivery() => "delivered",
+        "verify" | "import-verify" | "mirror-verify" => "checked",
+        _ => "changed",
+    };
+    let changed = if job.kind == "import-verify" { job.compared.unwrap_or(0) } else { job.changed };
     html! {
-        table {
-            thead {
-                tr {
-                    th { "Bucket" } th { "Target" } th { "State" } th.number { "Unread" } th.number.wide { "Delivered" }
-                    (view::untitled("Actions"))
-                }
+        small.detail {
+            @if let Some(created) = &job.created {
+                "Started " (time_text(created)) @if let Some(creator) = &job.creator { " by " (person(creator)) } " · "
             }
-            tbody {
-                @for job in jobs {
-                    tr {
-                        td.name { (parameter(job, "bucket")) }
-                        td.name { (parameter(job, "target")) }
-                        td.text { (state(job)) (problems(job)) }
-                        td.number { (job.remaining.map(count).unwrap_or_default()) }
-                        td.number.wide { (count(job.changed)) }
-                        td { (buttons(cx, job)) }
-                    }
-                }
-            }
+            @if changed > 0 { (count(changed)) " " (done) " · " }
+            @if let Some(remaining @ 1..) = job.remaining { (count(remaining)) " waiting · " }
+            code { (job.id) }
         }
     }
 }
@@ -114,34 +126,29 @@ fn buttons(cx: &Context<'_>, job: &Job) -> Markup {
     }
 }
 
-fn cluster_table(jobs: &[&Job]) -> Markup {
-    html! {
-        table {
-            thead { tr { th { "Job" } th.number { "Waiting" } } }
-            tbody { @for job in jobs { tr { td.name { (job.id) @if job.state == JobStatus::Paused { " " (state(job)) } } td.number { (job.remaining.map(count).unwrap_or_default()) } } } }
-        }
-    }
-}
-
 /// An undo job has a page of its own, where it can also be reversed.
 fn name(job: &Job) -> Markup {
     let undo = job.id.strip_prefix("undo:").and_then(|name| name.split_once(':'));
     let prefix = job.parameters.get("prefix").map_or("", String::as_str);
+    let task = job_sentences::task(job);
     match undo.and_then(|(bucket, number)| Some(jobs::url(bucket, prefix, number.parse().ok()?))) {
-        Some(url) => html! { a href=(url) { (job.id) } },
-        None => html! { (job.id) },
+        Some(url) => html! { a href=(url) { (printable(&task)) } },
+        None => html! { (printable(&task)) },
     }
 }
 
 fn state(job: &Job) -> Markup {
     match job.state {
-        JobStatus::Running if job.is_failing() => badge(Tone::Warning, "Failing"),
+        JobStatus::Running if job.is_failing() => badge(Tone::Bad, "Failing"),
         JobStatus::Running => badge(Tone::Plain, "Running"),
         JobStatus::Paused => badge(Tone::Warning, "Paused"),
+        JobStatus::Done if job.unresolved() > 0 && job.changed == 0 && job.kind == "batch" => {
+            badge(Tone::Bad, "Failed")
+        }
         JobStatus::Done if job.unresolved() > 0 => badge(Tone::Warning, "Done in part"),
         JobStatus::Done => badge(Tone::Good, "Done"),
         JobStatus::Cancelled => badge(Tone::Plain, "Cancelled"),
-        JobStatus::Failed => badge(Tone::Warning, "Failed"),
+        JobStatus::Failed => badge(Tone::Bad, "Failed"),
     }
 }
 
@@ -150,6 +157,7 @@ fn problems(job: &Job) -> Markup {
         @if let Some(reason) = &job.reason { div.muted { (reason) } }
         @if job.is_scanning() { div.muted { "Still comparing the existing objects." } }
         @for failure in &job.failures { div.muted { (count(failure.count)) " left: " (failure.reason) } }
+        @if job.failures.is_empty() && job.failed > 0 { div.muted { (count(job.failed)) " failed." } }
     }
 }
 
@@ -159,4 +167,29 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     }
     let job = cx.store.client.steer_job(cx.params.required("id")?, action).await?;
     Ok(Outcome::done(&format!("The job {} is {}.", job.id, job.state)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn whatever_fails_or_waits_for_somebody_comes_first() {
+        let job = |kind: &str, state, failed| Job {
+            kind: kind.to_owned(),
+            state,
+            failed,
+            created: Some(String::new()),
+            ..Job::default()
+        };
+        let refused = Job { reason: Some("refused".to_owned()), ..job("replication", JobStatus::Running, 0) };
+        let all_failed = job("batch", JobStatus::Done, 2);
+        for troubled in [&refused, &all_failed, &job("undo", JobStatus::Paused, 0)] {
+            assert_eq!(Section::of(troubled), Section::Attention, "{troubled:?}");
+        }
+        assert!(state(&all_failed).into_string().contains("Failed"));
+        assert_eq!(Section::of(&job("delivery", JobStatus::Running, 0)), Section::Running);
+        assert_eq!(Section::of(&job("empty", JobStatus::Cancelled, 1)), Section::Ended);
+        assert_eq!(Section::of(&Job::default()), Section::Upkeep);
+    }
 }

@@ -8,6 +8,7 @@ mod compare;
 mod deletion;
 mod frame;
 mod job_list;
+mod job_sentences;
 mod jobs;
 mod lifecycle;
 mod metrics;
