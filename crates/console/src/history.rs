@@ -45,10 +45,11 @@ impl Sample {
             let (is_read, is_write) = (labels.contains("\"GetObject\""), labels.contains("\"PutObject\""));
             let sum = match name {
                 "esker_gateway_requests_total" => {
-                    if labels.contains("status=\"5") {
-                        sample.server_errors += value;
-                    } else if labels.contains("status=\"4") {
+                    // As in the alerts, asking for what Esker lacks is no failure of the server.
+                    if labels.contains("status=\"4") || labels.contains("status=\"501") {
                         sample.client_errors += value;
+                    } else if labels.contains("status=\"5") {
+                        sample.server_errors += value;
                     }
                     &mut sample.requests
                 }

@@ -4,6 +4,7 @@ use crate::context::Context;
 use crate::failure::Result;
 use crate::history::Sample;
 use crate::url::Url;
+use crate::view::chart::Scale;
 use crate::view::format::size;
 use crate::view::layout::Page;
 use crate::view::{self, chart};
@@ -15,7 +16,6 @@ use maud::{Markup, html};
 const POINTS: usize = 60;
 
 type Field = fn(&Sample) -> f64;
-type Unit = fn(f64) -> String;
 
 /// How a chart's value follows from two samples.
 #[derive(Clone, Copy)]
@@ -27,20 +27,21 @@ enum Value {
     Gauge(Field),
 }
 
-const PER_SECOND: Unit = |value| format!("{value:.2}/s");
-const MILLISECONDS: Unit = |seconds| format!("{:.1} ms", seconds * 1000.0);
-const THROUGHPUT: Unit = |bytes| format!("{}/s", size(bytes));
+const PER_SECOND: Scale =
+    Scale { unit: |value| format!("{value:.*}/s", if value < 100.0 { 2 } else { 0 }), least: 1.0 };
+const MILLISECONDS: Scale = Scale { unit: |seconds| format!("{:.1} ms", seconds * 1000.0), least: 0.01 };
+const THROUGHPUT: Scale = Scale { unit: |bytes| format!("{}/s", size(bytes)), ..Scale::BYTES };
 
-const CHARTS: [(&str, Value, Unit); 9] = [
+const CHARTS: [(&str, Value, Scale); 9] = [
     ("Requests", Value::Rate(|s| s.requests), PER_SECOND),
-    ("Server errors (5xx)", Value::Rate(|s| s.server_errors), PER_SECOND),
-    ("Client errors (4xx)", Value::Rate(|s| s.client_errors), PER_SECOND),
+    ("Server errors", Value::Rate(|s| s.server_errors), PER_SECOND),
+    ("Refused requests (4xx, 501)", Value::Rate(|s| s.client_errors), PER_SECOND),
     ("GET, mean time to first byte", Value::Mean(|s| s.read_seconds, |s| s.reads), MILLISECONDS),
     ("PUT, mean time", Value::Mean(|s| s.write_seconds, |s| s.writes), MILLISECONDS),
-    ("Memory", Value::Gauge(|s| s.memory_bytes), size),
+    ("Memory", Value::Gauge(|s| s.memory_bytes), Scale::BYTES),
     ("Received from S3 clients", Value::Rate(|s| s.received_bytes), THROUGHPUT),
     ("Sent to S3 clients", Value::Rate(|s| s.sent_bytes), THROUGHPUT),
-    ("Free on disks", Value::Gauge(|s| s.free_bytes), size),
+    ("Free on disks", Value::Gauge(|s| s.free_bytes), Scale::BYTES),
 ];
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
@@ -81,22 +82,27 @@ fn charts(history: &[Sample], hours: usize) -> Markup {
     let mut samples: Vec<_> = history.iter().rev().step_by(stride).take(POINTS + 1).copied().collect();
     samples.reverse();
     html! {
-        div.grid.charts { @for (title, value, unit) in CHARTS { (chart::line(title, &points(&samples, value), unit)) } }
+        div.grid.charts { @for (title, value, scale) in CHARTS { (chart::line(title, &points(&samples, value), scale)) } }
     }
 }
 
-/// A point for each interval between samples; none for a mean of nothing.
-fn points(samples: &[Sample], value: Value) -> Vec<(Timestamp, f64)> {
+/// A point for each interval between samples, so that all charts have the same time axis. A mean of nothing has no value, and
+/// neither has a gauge until it is first set.
+fn points(samples: &[Sample], value: Value) -> Vec<(Timestamp, Option<f64>)> {
+    let mut is_set = false;
     let points = samples.iter().zip(samples.iter().skip(1)).map(|(before, after)| {
         let growth = |field: Field| field(after) - field(before);
         let value = match value {
             Value::Rate(field) => growth(field) * 1000.0 / after.millis.saturating_sub(before.millis) as f64,
             Value::Mean(sum, count) => growth(sum) / growth(count),
-            Value::Gauge(field) => field(after),
+            Value::Gauge(field) => {
+                is_set |= field(after) > 0.0;
+                if is_set { field(after) } else { f64::NAN }
+            }
         };
-        (Timestamp::from_millis(after.millis), value)
+        (Timestamp::from_millis(after.millis), Some(value).filter(|value| value.is_finite()))
     });
-    points.filter(|(_, value)| value.is_finite()).collect()
+    points.collect()
 }
 
 #[cfg(test)]
@@ -108,7 +114,8 @@ mod tests {
         let busy = Sample { millis: 60_000, reads: 120.0, read_seconds: 30.0, ..Sample::default() };
         let samples = [Sample::default(), busy, Sample { millis: 120_000, ..busy }];
         let values = |value| points(&samples, value).into_iter().map(|point| point.1).collect::<Vec<_>>();
-        assert_eq!(values(Value::Rate(|s| s.reads)), [2.0, 0.0]);
-        assert_eq!(values(Value::Mean(|s| s.read_seconds, |s| s.reads)), [0.25]);
+        assert_eq!(values(Value::Rate(|s| s.reads)), [Some(2.0), Some(0.0)]);
+        assert_eq!(values(Value::Mean(|s| s.read_seconds, |s| s.reads)), [Some(0.25), None]);
+        assert_eq!(values(Value::Gauge(|s| s.free_bytes)), [None, None]);
     }
 }

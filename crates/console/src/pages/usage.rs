@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::failure::Result;
 use crate::store::{Entry, Kind, PAGE_ENTRIES, Versioning, for_each};
 use crate::url::Url;
-use crate::view::format::{bytes, count, plural, size};
+use crate::view::format::{bytes, count, plural};
 use crate::view::layout::Page;
 use crate::view::{self, card, chart};
 use esker_client::api::HeldByKind;
@@ -57,8 +57,9 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
     if usage.other_prefixes != HeldByKind::default() {
         rows.push((html! { "All other folders" }, usage.other_prefixes));
     }
-    let days = usage.history.iter().filter_map(|held| Some((parse_iso8601(&held.day)?, held.bytes as f64)));
-    let year: Vec<_> = days.chain([(cx.now, usage.total.bytes as f64)]).collect();
+    let days =
+        usage.history.iter().filter_map(|held| Some((parse_iso8601(&held.day)?, Some(held.bytes as f64))));
+    let year: Vec<_> = days.chain([(cx.now, Some(usage.total.bytes as f64))]).collect();
     let heading = Frame::of(cx, bucket, "").await.heading(cx, "Usage").await;
     let content = html! {
         (heading)
@@ -76,7 +77,7 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
         }
         (breakdown("Folder", rows))
         div.grid {
-            @if year.len() > 1 { (chart::line("Size over time", &year, size)) }
+            @if year.len() > 1 { (chart::line("Size over time", &year, chart::Scale::BYTES)) }
             @else {
                 (card(
                     "Size over time",
