@@ -121,6 +121,7 @@ def use_snapshots(browser: Browser) -> None:
     s3.delete_object(Bucket="scratch", Key="draft.txt")
     browser.press("before")
     browser.sees("draft.txt")
+    browser.sees("The snapshot before, taken on ")
     follow(browser, page)
     browser.press("Fork…", "before")
     examine(browser, "snapshots")

@@ -36,6 +36,8 @@ struct Folder<'a> {
     /// None: now, or a snapshot.
     at: Option<Timestamp>,
     snapshot: Option<&'a str>,
+    /// When that snapshot was taken, if the user may know.
+    taken: Option<Timestamp>,
     with_deleted: bool,
 }
 
@@ -55,12 +57,18 @@ impl<'a> Folder<'a> {
             order: Order::parse(cx.params.text("sort")),
             at,
             snapshot,
+            taken: None,
             with_deleted: cx.params.get("at").is_none() && cx.params.has("deleted"),
         })
     }
 
     fn moment(&self) -> Option<String> {
         self.at.map(moment).or(self.snapshot.map(str::to_owned))
+    }
+
+    /// Where the slider stands; none for now.
+    fn time(&self) -> Option<Timestamp> {
+        self.at.or(self.taken)
     }
 
     /// A folder, shown in the same way as this one.
@@ -170,7 +178,12 @@ impl<'a> Folder<'a> {
 }
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
-    let folder = Folder::of(cx)?;
+    let mut folder = Folder::of(cx)?;
+    if let Some(name) = folder.snapshot {
+        let snapshots = timeline::snapshots(cx, &folder).await;
+        folder.taken =
+            snapshots.iter().find(|snapshot| snapshot.name == name).map(|snapshot| snapshot.taken.0);
+    }
     let (listing, versioning, mirror) = futures::join!(
         folder.list(cx),
         cx.store.versioning(folder.bucket),

@@ -85,6 +85,7 @@ pub(super) async fn entries(
             div.card-head {
                 p data-announce {
                     @if let Some(at) = folder.at { "As it was on " strong { (time(at)) } } @else { "The snapshot " strong { (at) } }
+                    @if let Some(taken) = folder.taken { ", taken on " strong { (time(taken)) } }
                     ". Read only."
                 } (folder.search_form())
             }

@@ -6,7 +6,7 @@ use crate::store::Kind;
 use crate::url::Url;
 use crate::view::format::{moment, parse_moment, time, time_field};
 use crate::view::{chart, hidden};
-use esker_client::api::snapshots::{self, Snapshots};
+use esker_client::api::snapshots::{self, Snapshot, Snapshots};
 use esker_client::{ListKind, Listing};
 use esker_types::Timestamp;
 use maud::{Markup, html};
@@ -74,7 +74,7 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
     let date = html! {
         form.inline action="/ui/browse" {
             (hidden("bucket", folder.bucket)) (hidden("prefix", folder.prefix))
-            (time_field("At", "at", folder.at.or(Some(cx.now)))) button { "Go" }
+            (time_field("At", "at", folder.time().or(Some(cx.now)))) button { "Go" }
         }
     };
     let (Some(first), Some(last)) = (steps.first(), steps.last()) else {
@@ -83,12 +83,12 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
     };
     let (begins, ends, now) = (first.seconds.0, last.seconds.1, cx.now.seconds());
     let periods = periods(&mut steps, own.as_deref());
-    let (earlier, later) = neighbours(&periods, folder.at.map(Timestamp::seconds));
+    let (earlier, later) = neighbours(&periods, folder.time().map(Timestamp::seconds));
     let present = Url::folder(folder.bucket, folder.prefix);
     let window = present.with_some("from", from).with_some("to", to);
     let go = |second: u64| if second > now { present.clone() } else { window.with("at", at_second(second)) };
 
-    let (centre, width) = (folder.at.map_or(ends, Timestamp::seconds), ends.saturating_sub(begins));
+    let (centre, width) = (folder.time().map_or(ends, Timestamp::seconds), ends.saturating_sub(begins));
     let zoom = |radius: u64| {
         let to = Some(centre + radius).filter(|to| *to < now).map(at_second);
         folder.url().with("from", at_second(centre.saturating_sub(radius))).with_some("to", to)
@@ -104,7 +104,7 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
     let track = html! {
         div.track {
             (chart::bars(&steps.iter().map(|step| (step.changes, step.deletions)).collect::<Vec<_>>()))
-            input.scripted id="slider" type="range" min="0" max=(steps.len()) value=(folder.at.and_then(nearest).unwrap_or(steps.len()))
+            input.scripted id="slider" type="range" min="0" max=(steps.len()) value=(folder.time().and_then(nearest).unwrap_or(steps.len()))
                 aria-label="Moment" data-url=(window) data-stops=(format!("{stops:?}"));
         }
     };
@@ -144,11 +144,16 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
     }
 }
 
-/// A mark at the time of each snapshot within the period, and links to the newest.
-async fn marks(cx: &Context<'_>, folder: &Folder<'_>, (begins, ends): (Timestamp, Timestamp)) -> Markup {
+/// The bucket's snapshots, or none if the user may not list them.
+pub(super) async fn snapshots(cx: &Context<'_>, folder: &Folder<'_>) -> Vec<Snapshot> {
     let listed =
         cx.store.json::<Snapshots>(snapshots::list(folder.bucket).query("prefix", folder.prefix)).await;
-    let mut snapshots = listed.unwrap_or_default().snapshots;
+    listed.unwrap_or_default().snapshots
+}
+
+/// A mark at the time of each snapshot within the period, and links to the newest.
+async fn marks(cx: &Context<'_>, folder: &Folder<'_>, (begins, ends): (Timestamp, Timestamp)) -> Markup {
+    let mut snapshots = snapshots(cx, folder).await;
     snapshots.retain(|snapshot| {
         (begins.seconds().saturating_sub(1)..=ends.seconds()).contains(&snapshot.taken.0.seconds())
     });
@@ -164,8 +169,8 @@ async fn marks(cx: &Context<'_>, folder: &Folder<'_>, (begins, ends): (Timestamp
             }
             p.muted {
                 "Snapshots:"
-                @for snapshot in snapshots.iter().rev().take(SNAPSHOTS_NAMED) {
-                    " " a href=(Url::folder(folder.bucket, folder.prefix).with("at", &snapshot.name)) { (snapshot.name) }
+                @for (number, snapshot) in snapshots.iter().rev().take(SNAPSHOTS_NAMED).enumerate() {
+                    @if number > 0 { "," } " " a href=(Url::folder(folder.bucket, folder.prefix).with("at", &snapshot.name)) { (snapshot.name) }
                 }
             }
         }
