@@ -166,6 +166,17 @@ def use_trace(browser: Browser) -> None:
     examine(browser, "trace")
 
 
+def search_buckets(browser: Browser) -> None:
+    for number in range(51):
+        client().create_bucket(Bucket=f"a-log-{number:02}")
+    follow(browser, "?search=LOG-")
+    assert "a-log-49" in browser.text() and "photos" not in browser.text()
+    browser.press("Next page")
+    assert "a-log-50" in browser.text() and "a-log-49" not in browser.text()
+    follow(browser, "?search=nowhere")
+    browser.sees("No match")
+
+
 def follow(browser: Browser, page: str) -> None:
     """Goes to a page within the document, as links do, so that axe stays loaded."""
     script = (
@@ -208,4 +219,5 @@ if __name__ == "__main__":
         use_snapshots(chromium)
         use_mirrors(chromium)
         use_trace(chromium)
+        search_buckets(chromium)
     print("ok")

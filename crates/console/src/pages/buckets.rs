@@ -21,6 +21,9 @@ const PAGE_BUCKETS: usize = 50;
 /// Most pages of names that are read to fill one with buckets that the session can open.
 const NAME_PAGES_MAX: usize = 4;
 
+/// How many names a search reads at once, which is the most that S3 lists.
+const SEARCH_NAMES: usize = 10_000;
+
 /// A bucket, and the folder in it; empty for all of it.
 type Place = (String, String);
 
@@ -32,19 +35,28 @@ struct Row {
 }
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
-    let (places, next) = places(cx).await?;
+    let search = cx.params.text("search").trim().to_lowercase();
+    let (places, next) = if search.is_empty() { places(cx).await? } else { matches(cx, &search).await? };
+    let is_searchable = !search.is_empty() || places.len() > 1 || next.is_some() || cx.params.has("next");
     let may_create = cx.rights.to_create_buckets();
     let rows = for_each(&places, |(bucket, _)| row(cx, bucket)).await;
-    let is_whole = cx.rights.to_list_buckets() && next.is_none() && !cx.params.has("next");
+    let is_whole =
+        cx.rights.to_list_buckets() && next.is_none() && !cx.params.has("next") && search.is_empty();
     let list = html! {
+        @if is_searchable {
+            form.card-head.search action="/ui/" role="search" {
+                input id="search" type="search" name="search" value=(search) placeholder="Search by name" aria-label="Search by name";
+            }
+        }
         @if !places.is_empty() { (table(&places, &rows)) }
+        @else if !search.is_empty() && next.is_none() { (view::empty("No match", "No bucket that is open to you has that in its name.")) }
         @else if next.is_some() { (view::empty("None on this page", "These buckets are not open to you.")) }
         @else if cx.params.has("next") { (view::empty("No more buckets", "The others are not open to you.")) }
         @else if may_create && is_whole {
             (view::empty("No buckets yet", "A bucket holds your files. Create one, then drop files into it."))
         }
         @else { (view::empty("No buckets to show", "If somebody has given you access to one, open it by its name.")) }
-        (view::next_page(next.map(|next| Url::page("").with("next", next))))
+        (view::next_page(next.map(|next| Url::page("").with_some("search", cx.params.get("search")).with("next", next))))
     };
     let by_name = html! {
         form.inline.body action="/ui/browse" {
@@ -75,9 +87,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
 /// single folder, another account's bucket, or one that is many pages away.
 async fn places(cx: &Context<'_>) -> Result<(Vec<Place>, Option<String>)> {
     let mut next = cx.params.get("next").map(str::to_owned);
-    let folders = cx.rights.places().into_iter().take(PAGE_BUCKETS);
-    let named = folders.flat_map(|(bucket, prefix)| [(bucket.clone(), String::new()), (bucket, prefix)]);
-    let named = usable(cx, named.collect()).await;
+    let named = named(cx, "").await;
     let (mut places, mut found) = (if next.is_none() { named.clone() } else { BTreeSet::new() }, 0);
     for _ in 0..if cx.rights.to_list_buckets() { NAME_PAGES_MAX } else { 0 } {
         let (buckets, token) = cx.store.client.bucket_page(PAGE_BUCKETS, next.as_deref()).await?;
@@ -88,11 +98,46 @@ async fn places(cx: &Context<'_>) -> Result<(Vec<Place>, Option<String>)> {
             break;
         }
     }
+    Ok((outermost(places), next))
+}
+
+/// The same for the buckets with `search` in their names. Here `next` is the last name that was looked at.
+async fn matches(cx: &Context<'_>, search: &str) -> Result<(Vec<Place>, Option<String>)> {
+    let (after, named) = (cx.params.text("next"), named(cx, search).await);
+    let (mut names, mut token) = (Vec::new(), None);
+    while cx.rights.to_list_buckets() && names.len() <= PAGE_BUCKETS {
+        let (buckets, next) = cx.store.client.bucket_page(SEARCH_NAMES, token.as_deref()).await?;
+        names.extend(
+            buckets
+                .into_iter()
+                .map(|bucket| bucket.name)
+                .filter(|name| name.as_str() > after && name.contains(search)),
+        );
+        token = next;
+        if token.is_none() {
+            break;
+        }
+    }
+    let next = (names.len() > PAGE_BUCKETS).then(|| names[PAGE_BUCKETS - 1].clone());
+    let page =
+        usable(cx, names.into_iter().take(PAGE_BUCKETS).map(|name| (name, String::new())).collect()).await;
+    Ok((outermost(if after.is_empty() { &page | &named } else { &page - &named }), next))
+}
+
+/// What the session's own policies name, in the buckets with `search` in their names.
+async fn named(cx: &Context<'_>, search: &str) -> BTreeSet<Place> {
+    let folders =
+        cx.rights.places().into_iter().filter(|(bucket, _)| bucket.contains(search)).take(PAGE_BUCKETS);
+    let named = folders.flat_map(|(bucket, prefix)| [(bucket.clone(), String::new()), (bucket, prefix)]);
+    usable(cx, named.collect()).await
+}
+
+fn outermost(places: BTreeSet<Place>) -> Vec<Place> {
     // In order, a folder follows the one that contains it.
     let mut places = Vec::from_iter(places);
     places
         .dedup_by(|inner, outer| inner.0 == outer.0 && !outer.1.is_empty() && inner.1.starts_with(&outer.1));
-    Ok((places, next))
+    places
 }
 
 async fn usable(cx: &Context<'_>, places: Vec<Place>) -> BTreeSet<Place> {
