@@ -3,9 +3,12 @@
 With ESKER_WRITE_DOCS=1 it also writes the screenshots of docs/console.md, and with ESKER_SCREENSHOTS=FOLDER those of all pages.
 """
 
+import io
 import json
 import os
 import sys
+import wave
+from functools import partial
 from importlib.resources import files
 from pathlib import Path
 
@@ -166,6 +169,26 @@ def use_trace(browser: Browser) -> None:
     examine(browser, "trace")
 
 
+def use_previews(browser: Browser) -> None:
+    """Players load their objects, and a page that poses as a PDF does not run."""
+    sound = io.BytesIO()
+    with wave.open(sound, "wb") as samples:
+        samples.setparams((1, 1, 8000, 0, "NONE", ""))
+        samples.writeframes(bytes(16000))
+    # A player goes by the bytes, so the same sound serves for both.
+    for key, player in (("a.wav", "audio"), ("a.webm", "video")):
+        client().put_object(Bucket="scratch", Key=key, Body=sound.getvalue())
+        follow(browser, f"object?bucket=scratch&key={key}")
+        duration = f"return document.querySelector('{player}').duration == 2"
+        browser.until(partial(browser.execute_script, duration), player)
+    page = b"<!doctype html><script>top.hasRun = true</script>"
+    client().put_object(Bucket="scratch", Key="a.pdf", Body=page, ContentType="text/html")
+    follow(browser, "object?bucket=scratch&key=a.pdf")
+    shown = "return document.querySelector('iframe').contentDocument?.contentType"
+    browser.until(lambda: browser.execute_script(shown) in (None, "application/pdf"), "the PDF viewer")
+    assert not browser.execute_script("return 'hasRun' in window")
+
+
 def search_buckets(browser: Browser) -> None:
     for number in range(51):
         client().create_bucket(Bucket=f"a-log-{number:02}")
@@ -219,5 +242,6 @@ if __name__ == "__main__":
         use_snapshots(chromium)
         use_mirrors(chromium)
         use_trace(chromium)
+        use_previews(chromium)
         search_buckets(chromium)
     print("ok")

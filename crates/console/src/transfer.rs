@@ -1,7 +1,7 @@
 //! Streams uploads and downloads between the browser and the gateway.
 //!
 //! What users store must never run as a page or a script of the console. So only the headers named here pass, in either
-//! direction, and every reply is a sandboxed attachment.
+//! direction, and every reply is a sandboxed attachment, except a [PDF that is previewed](pdf).
 
 use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
@@ -17,8 +17,9 @@ use esker_s3::times::parse_http_date;
 use esker_types::Timestamp;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
-use hyper::http::{Method, StatusCode, header};
+use hyper::http::{HeaderValue, Method, StatusCode, header};
 
+pub(crate) const PDF: &str = "application/pdf";
 const UPLOAD_PARAMETERS: [&str; 4] = ["uploads", "uploadId", "partNumber", "part-number-marker"];
 const UPLOAD_HEADERS: [&str; 3] = ["content-type", "x-amz-checksum-algorithm", "x-amz-checksum-crc32"];
 const REPLY_HEADERS: [&str; 7] = [
@@ -68,6 +69,20 @@ pub(crate) async fn download(cx: &Context<'_>) -> Result<Reply> {
     Ok(attachment(reply, &name))
 }
 
+/// Sends an object to the browser's PDF viewer, which refuses sandboxed documents. The viewer has an origin of its own, and with this
+/// type and `nosniff` the bytes never become a page, whatever they are.
+pub(crate) async fn pdf(cx: &Context<'_>) -> Result<Reply> {
+    let mut reply = download(cx).await?;
+    for (name, value) in [
+        (header::CONTENT_TYPE, PDF),
+        (header::CONTENT_DISPOSITION, "inline"),
+        (header::CONTENT_SECURITY_POLICY, "script-src 'none'; frame-ancestors 'self'"),
+    ] {
+        reply.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
+    Ok(reply)
+}
+
 /// The file name of an old version, which must not be taken for the current one's: `notes (2026-11-20 14.10.00 UTC).txt`.
 pub(crate) fn dated(name: &str, saved: Timestamp, more: &str) -> String {
     let end = name.rfind('.').filter(|dot| *dot > 0).unwrap_or(name.len());
@@ -78,18 +93,42 @@ pub(crate) fn dated(name: &str, saved: Timestamp, more: &str) -> String {
     )
 }
 
-/// The type as which browsers can show an object in an `<img>`, by its stored type or its name.
-pub(crate) fn image_type(name: &str, stored_type: &str) -> Option<&'static str> {
-    let kind = stored_type.strip_prefix("image/").or_else(|| Some(name.rsplit_once('.')?.1))?;
-    Some(match kind.to_ascii_lowercase().as_str() {
-        "avif" => "image/avif",
-        "gif" => "image/gif",
-        "jpeg" | "jpg" => "image/jpeg",
-        "png" => "image/png",
-        "svg+xml" | "svg" => "image/svg+xml",
-        "webp" => "image/webp",
-        _ => return None,
-    })
+/// The types that browsers show in an element of a page, with the extensions that stand for them.
+const MEDIA: [(&str, &[&str]); 17] = [
+    ("image/avif", &["avif"]),
+    ("image/gif", &["gif"]),
+    ("image/jpeg", &["jpeg", "jpg"]),
+    ("image/png", &["png"]),
+    ("image/svg+xml", &["svg"]),
+    ("image/webp", &["webp"]),
+    ("audio/aac", &["aac"]),
+    ("audio/flac", &["flac"]),
+    ("audio/mp4", &["m4a"]),
+    ("audio/mpeg", &["mp3"]),
+    ("audio/ogg", &["oga", "ogg", "opus"]),
+    ("audio/wav", &["wav"]),
+    ("audio/webm", &["weba"]),
+    ("video/mp4", &["m4v", "mp4"]),
+    ("video/quicktime", &["mov"]),
+    ("video/webm", &["webm"]),
+    (PDF, &["pdf"]),
+];
+
+/// An object's type among those, by its stored type or else its name.
+pub(crate) fn media_type(name: &str, stored_type: &str) -> Option<&'static str> {
+    let stored = stored_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+    // Such as image/jpg or audio/mp3.
+    let subtype = ["image/", "audio/", "video/"].iter().find_map(|family| stored.strip_prefix(family));
+    let extension = name.rsplit_once('.').map(|(_, extension)| extension.to_ascii_lowercase());
+    let by_extension = |extension: Option<&str>| {
+        MEDIA.iter().find(|(_, known)| extension.is_some_and(|it| known.contains(&it)))
+    };
+    let found = MEDIA
+        .iter()
+        .find(|(kind, _)| *kind == stored)
+        .or(by_extension(subtype))
+        .or(by_extension(extension.as_deref()));
+    found.map(|(kind, _)| *kind)
 }
 
 /// Makes a reply a file to save.
@@ -100,7 +139,7 @@ pub(crate) fn attachment(mut reply: Reply, name: &str) -> Reply {
             reply.headers_mut().insert(name, value.clone());
         }
     }
-    let kind = image_type(name, header_text(&stored, "content-type")).unwrap_or("application/octet-stream");
+    let kind = media_type(name, header_text(&stored, "content-type")).unwrap_or("application/octet-stream");
     let reply = reply::with(reply, header::CONTENT_TYPE, kind);
     let reply = reply::with(reply, header::CONTENT_SECURITY_POLICY, "sandbox");
     reply::with(reply, header::CONTENT_DISPOSITION, &format!("attachment; filename*=UTF-8''{}", encode(name)))

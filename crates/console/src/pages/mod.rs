@@ -84,6 +84,7 @@ pub(crate) async fn answer(name: &str, cx: &Context<'_>) -> Reply {
     };
     let result = match name {
         "download" => transfer::download(cx).await,
+        "pdf" => transfer::pdf(cx).await,
         "zip" => archive::download(cx).await,
         "plan" => restore::download(cx).await,
         _ => Box::pin(show(name, cx)).await.map(|page| render(&page)),

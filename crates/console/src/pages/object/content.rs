@@ -1,20 +1,23 @@
-//! What a version contains, as far as a page can safely show it: as an `<img>`, or as escaped text.
+//! What a version contains, as far as a page can safely show it: as an image, in the browser's player or PDF viewer, or as escaped text.
 
 use super::Object;
 use crate::context::Context;
 use crate::failure::Result;
 use crate::security::header_text;
-use crate::transfer::image_type;
+use crate::transfer::{PDF, media_type};
 use crate::view::{self, format::bytes};
 use hyper::HeaderMap;
 use maud::{Markup, html};
 
 const PREVIEW_BYTES_MAX: u64 = 256 << 10;
-/// A larger image is not loaded unasked.
+/// A larger image or PDF is not loaded unasked.
 const IMAGE_BYTES_MAX: u64 = 32 << 20;
 
 pub(in crate::pages) enum Content {
     Image,
+    Audio,
+    Video,
+    Pdf,
     Text(String),
     /// The beginning of a text that is too long.
     LongText(String),
@@ -38,8 +41,14 @@ impl Content {
         text_bytes_max: u64,
     ) -> Result<Content> {
         let size = size(headers);
-        if image_type(object.key, header_text(headers, "content-type")).is_some() {
-            return Ok(if size <= IMAGE_BYTES_MAX { Content::Image } else { Content::Other });
+        if let Some(kind) = media_type(object.key, header_text(headers, "content-type")) {
+            return Ok(match kind {
+                _ if kind.starts_with("audio/") => Content::Audio,
+                _ if kind.starts_with("video/") => Content::Video,
+                _ if size > IMAGE_BYTES_MAX => Content::Other,
+                PDF => Content::Pdf,
+                _ => Content::Image,
+            });
         }
         let beginning = cx.store.beginning(&object.s3(), text_bytes_max).await?;
         Ok(match std::str::from_utf8(&beginning) {
@@ -58,9 +67,17 @@ pub(super) fn size(headers: &HeaderMap) -> u64 {
 
 pub(super) async fn preview(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
     // Within one document, browsers reuse an image by its address even if it must not be cached.
-    let source = object.url("download").with("etag", header_text(headers, "etag").trim_matches('"'));
+    let address = |page| object.url(page).with("etag", header_text(headers, "etag").trim_matches('"'));
+    let source = address("download");
     match Content::with_headers(cx, object, headers, PREVIEW_BYTES_MAX).await {
         Ok(Content::Image) => html! { div.picture { img src=(source) alt=(object.name()); } },
+        Ok(Content::Audio) => {
+            html! { div.picture { audio src=(source) controls preload="metadata" aria-label=(object.name()) {} } }
+        }
+        Ok(Content::Video) => {
+            html! { div.picture { video src=(source) controls preload="metadata" aria-label=(object.name()) {} } }
+        }
+        Ok(Content::Pdf) => html! { iframe.document src=(address("pdf")) title=(object.name()) {} },
         Ok(Content::Text(text)) if text.is_empty() => view::empty("Empty", "This object has no content."),
         Ok(Content::Text(text)) => html! { pre tabindex="0" { (text) } },
         Ok(Content::LongText(text)) => {
@@ -68,9 +85,10 @@ pub(super) async fn preview(cx: &Context<'_>, object: Object<'_>, headers: &Head
                 pre tabindex="0" { (text) } p.card-foot.muted { "This is the first " (bytes(PREVIEW_BYTES_MAX)) "." }
             }
         }
-        Ok(Content::Other) => {
-            view::empty("No preview", "The console shows text and images. Download this object to open it.")
-        }
+        Ok(Content::Other) => view::empty(
+            "No preview",
+            "The console shows text, audio and video, and images and PDF up to 32 MiB. Download this object to open it.",
+        ),
         Err(failure) => view::unavailable(&failure),
     }
 }
