@@ -189,6 +189,24 @@ def use_previews(browser: Browser) -> None:
     assert not browser.execute_script("return 'hasRun' in window")
 
 
+def lock_out(browser: Browser) -> None:
+    """Disables, enables and removes a user who has keys and a policy."""
+    iam = boto3.client("iam")
+    follow(browser, "user?UserName=anna")
+    browser.press("Disable user")
+    browser.sees("This user is disabled")
+    assert iam.list_user_policies(UserName="anna")["PolicyNames"] == ["esker-disabled"]
+    browser.press("Enable user")
+    assert iam.list_user_policies(UserName="anna")["PolicyNames"] == []
+    browser.press("Remove…")
+    examine(browser, "user-removal")
+    browser.press("Cancel")
+    browser.press("Remove…")
+    browser.fill("confirm", "anna")
+    browser.press("Remove user")
+    assert iam.list_users()["Users"] == []
+
+
 def search_buckets(browser: Browser) -> None:
     for number in range(51):
         client().create_bucket(Bucket=f"a-log-{number:02}")
@@ -242,6 +260,7 @@ if __name__ == "__main__":
         use_snapshots(chromium)
         use_mirrors(chromium)
         use_trace(chromium)
+        lock_out(chromium)
         use_previews(chromium)
         search_buckets(chromium)
     print("ok")

@@ -1,11 +1,9 @@
 //! Which users `esker user disable` has disabled.
 
 use crate::{Error, terminal};
+use esker_client::users::DISABLED;
 use esker_client::{Client, Fields as _};
 use std::collections::BTreeSet;
-
-/// The inline policy that disables a user. Deactivating the keys instead would make `enable` revive one that had leaked.
-pub(crate) const DISABLED: &str = "esker-disabled";
 
 /// The names of disabled users, in lower case. `None` if the caller may not read policies, which lists of users and keys never
 /// required.
@@ -32,12 +30,7 @@ impl DisabledUsers {
 
 async fn names(client: &Client, user: Option<&str>) -> Result<BTreeSet<String>, Error> {
     if let Some(user) = user {
-        let policies = client.iam_list("ListUserPolicies", &[("UserName", user)], "PolicyNames").await?;
-        return Ok(policies
-            .iter()
-            .filter(|policy| policy.text == DISABLED)
-            .map(|_| user.to_lowercase())
-            .collect());
+        return Ok(client.is_disabled(user).await?.then(|| user.to_lowercase()).into_iter().collect());
     }
     let filter = [("Filter.member.1", "User")];
     let mut users = client.iam_list("GetAccountAuthorizationDetails", &filter, "UserDetailList").await?;

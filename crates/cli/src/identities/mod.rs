@@ -6,7 +6,6 @@ mod disabled;
 mod grants;
 mod groups;
 mod keys;
-mod leftovers;
 mod mfa;
 mod policies;
 mod spelling;
@@ -14,10 +13,9 @@ mod spelling;
 mod tests;
 mod users;
 
-pub(crate) use disabled::DISABLED;
+pub(crate) use esker_client::users::{DENY_ALL, DISABLED};
 pub(crate) use groups::{GroupCommand, run as run_group};
 pub(crate) use policies::{delete as delete_policy, replace as replace_policy, warnings as policy_warnings};
-pub(crate) use users::DENY_ALL;
 
 use crate::terminal::is_interactive;
 use clap::{ArgGroup, Args, Subcommand};

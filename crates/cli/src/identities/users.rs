@@ -1,20 +1,17 @@
 //! `esker user`
 
-use super::disabled::{DISABLED, DisabledUsers};
-use super::leftovers::Leftovers;
+use super::disabled::DisabledUsers;
 use super::policies::{self, Chosen};
 use super::{WantedPolicy, grants, keys};
 use crate::format::{or_none, table};
 use crate::report::Report;
 use crate::{Error, terminal};
 use esker_access::canned;
-use esker_client::{Client, Fields as _, NewKey};
+use esker_client::users::DISABLED;
+use esker_client::{Client, Fields as _, Leftover, Leftovers, NewKey};
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
 use serde_json::json;
-
-pub(crate) const DENY_ALL: &str =
-    r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}"#;
 
 /// Adds a user, or gives one that is there another policy. Repeated after a failure, it goes on where it stopped.
 pub(super) async fn add(client: &Client, name: &str, wanted: &WantedPolicy) -> Result<Report, Error> {
@@ -127,11 +124,9 @@ pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
     Ok(Report::new(text, &document))
 }
 
-/// Refuses to lock out the user whose keys sign: it may be the account's only administrator.
+/// Refuses to lock out the user whose keys sign.
 pub(super) async fn refuse_self(client: &Client, name: &str, verb: &str) -> Result<(), Error> {
-    let caller = client.sts("GetCallerIdentity", &[]).await?;
-    let own = caller.field("Arn").split_once(":user/").and_then(|(_, path)| path.rsplit('/').next());
-    if own.is_some_and(|own| own.eq_ignore_ascii_case(name)) {
+    if client.signs_as(name).await? {
         return Err(Error::Failed(format!(
             "{name} can't {verb} itself, and nothing was changed; use the keys of root or of another administrator"
         )));
@@ -141,18 +136,14 @@ pub(super) async fn refuse_self(client: &Client, name: &str, verb: &str) -> Resu
 
 pub(super) async fn disable(client: &Client, name: &str) -> Result<Report, Error> {
     refuse_self(client, name, "disable").await?;
-    client
-        .iam("PutUserPolicy", &[("UserName", name), ("PolicyName", DISABLED), ("PolicyDocument", DENY_ALL)])
-        .await?;
+    client.disable_user(name).await?;
     let text =
         format!("user {name} is disabled; sessions of roles that it has assumed last until they expire\n");
     Ok(Report::new(text, &json!({ "user": name, "disabled": true })))
 }
 
 pub(super) async fn enable(client: &Client, name: &str) -> Result<Report, Error> {
-    if inline(client, name).await?.iter().any(|policy| policy == DISABLED) {
-        client.iam("DeleteUserPolicy", &[("UserName", name), ("PolicyName", DISABLED)]).await?;
-    }
+    client.enable_user(name).await?;
     Ok(Report::new(format!("user {name} is enabled\n"), &json!({ "user": name, "disabled": false })))
 }
 
@@ -162,7 +153,7 @@ pub(super) async fn confirm_removal(client: &Client, name: &str) -> Result<(), E
     let user = client.iam("GetUser", &[("UserName", name)]).await.ok();
     let leftovers = Leftovers::of(client, user.as_ref()).await;
     let agreed = terminal::confirm(
-        &(keys + &leftovers.text()),
+        &(keys + &leftover_table(&leftovers)),
         &format!("Remove the user {name} and these keys for good?"),
     )?;
     agreed
@@ -186,9 +177,18 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error>
         terminal::note(&format!("esker: warning: {warning}"));
     }
     Ok(Report::new(
-        format!("user {name} and all keys are removed\n{}", leftovers.text()),
+        format!("user {name} and all keys are removed\n{}", leftover_table(&leftovers)),
         &json!({ "user": name, "removed": true, "stays": leftovers.found, "unchecked": leftovers.unchecked }),
     ))
+}
+
+/// A table after a blank line; empty if nothing was found.
+fn leftover_table(leftovers: &Leftovers) -> String {
+    let mut rows = table(&["STAYS", "BUCKET", "NAME", "WITHOUT THE USER IT"]);
+    for Leftover { kind, bucket, name, outcome } in &leftovers.found {
+        rows.add_row([*kind, &printable(bucket), &printable(name), outcome]);
+    }
+    if leftovers.found.is_empty() { String::new() } else { format!("\n{}\n", rows.trim_fmt()) }
 }
 
 /// For releases up to 0.4.1.

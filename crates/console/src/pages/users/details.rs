@@ -1,6 +1,6 @@
 //! The pages of one user, one group and one policy.
 
-use super::{access, group_url, policy_field, policy_name, policy_url, user_url};
+use super::{access, group_url, lockout, policy_field, policy_name, policy_url, user_url};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::Fields as _;
@@ -28,12 +28,14 @@ pub(in crate::pages) async fn user(cx: &Context<'_>) -> Result<Page> {
         .as_deref()
         .map_or_else(view::unavailable, |own| memberships(cx, &here, "GroupName", group_url, own, &all));
     let grant = access::dialog(cx, Some(name), "").await;
+    let (buttons, notice) = lockout::controls(cx, name).await;
     let content = html! {
         (top(
             name,
             "A user needs a key to sign in, and a policy to do anything.",
-            &deletion(cx, &here.action("DeleteUser"), "user"),
+            &buttons,
         ))
+        (notice)
         (card("Access keys", form(cx, &here.action("CreateAccessKey"), &html! { button { "Create key" } }), &key_list(cx, &here, &keys)))
         div.grid { (card("Policies", grant, &policies)) (card("Groups", "", &groups)) }
     };

@@ -3,6 +3,7 @@
 pub(super) mod access;
 mod details;
 pub(super) mod explain;
+mod lockout;
 mod overview;
 
 pub(super) use details::{group, policy, user};
@@ -187,10 +188,11 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     let outcome = match action {
         "CreateAccessKey" => return access::new_key(cx, &cx.store.iam(action, &fields).await?, ""),
         "Grant" => return access::grant(cx).await,
+        "disable" | "enable" | "ask-remove" | "remove" => return lockout::change(cx, action).await,
         "RevokeBucket" => return details::revoke_bucket(cx).await.map(|()| Outcome::done("Revoked.")),
         "CreateUser" => Outcome::Go(user_url(cx.params.text("UserName"))),
         "CreateGroup" => Outcome::Go(group_url(cx.params.text("GroupName"))),
-        "DeleteUser" | "DeleteGroup" | "DeletePolicy" => Outcome::Go(Url::page("users")),
+        "DeleteGroup" | "DeletePolicy" => Outcome::Go(Url::page("users")),
         "CreatePolicy"
         | "CreatePolicyVersion"
         | "UpdateAccessKey"

@@ -6,6 +6,7 @@ use crate::failure::Result;
 use crate::store::{Fields as _, for_each};
 use crate::view::format::time_text;
 use esker_access::canned;
+use esker_client::users::DISABLED;
 use esker_s3::xml::Element;
 use maud::{Markup, html};
 
@@ -43,6 +44,9 @@ async fn access(cx: &Context<'_>, user: &str) -> Result<Vec<String>> {
     let mut access: Vec<_> =
         attached.iter().map(|it| policy_name(it.field("PolicyArn")).to_owned()).collect();
     for Element { text: name, .. } in cx.store.iam_list("ListUserPolicies", &whose, "PolicyNames").await? {
+        if name == DISABLED {
+            return Ok(vec!["Disabled".to_owned()]);
+        }
         let grant = if canned::named(&name).is_some() {
             cx.store.client.read_grant(user, &name).await?
         } else {

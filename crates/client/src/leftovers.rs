@@ -2,10 +2,9 @@
 //!
 //! The search uses the caller's permissions and never prevents a removal. It names what it could not read.
 
-use crate::format::table;
-use esker_client::api::Second;
-use esker_client::api::jobs::Job;
-use esker_client::{Client, Error, Fields as _};
+use crate::api::Second;
+use crate::api::jobs::Job;
+use crate::{Client, Error, Fields as _};
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
 use futures::stream::{self, StreamExt as _};
@@ -13,29 +12,35 @@ use serde::Serialize;
 use std::time::Duration;
 
 const BUCKETS_IN_FLIGHT: usize = 8;
-/// The command must not hang on a bucket that is unavailable.
+/// A removal must not hang on a bucket that is unavailable.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 const UNCHECKED_SHOWN: usize = 5;
 
+/// Something that outlasts its user.
 #[derive(Serialize)]
-pub(super) struct Leftover {
-    kind: &'static str,
-    bucket: String,
-    name: String,
+pub struct Leftover {
+    /// A schedule, snapshot, reader or job.
+    pub kind: &'static str,
+    /// Where it is.
+    pub bucket: String,
+    /// Its name or id.
+    pub name: String,
     /// What becomes of it, and the remedy.
-    outcome: String,
+    pub outcome: String,
 }
 
+/// The result of a search.
 #[derive(Default)]
-pub(super) struct Leftovers {
-    pub(super) found: Vec<Leftover>,
+pub struct Leftovers {
+    /// What stays.
+    pub found: Vec<Leftover>,
     /// What could not be read.
-    pub(super) unchecked: Vec<String>,
+    pub unchecked: Vec<String>,
 }
 
 impl Leftovers {
     /// `user` is the reply of GetUser, if the caller got one. The user may have been removed since.
-    pub(super) async fn of(client: &Client, user: Option<&Element>) -> Leftovers {
+    pub async fn of(client: &Client, user: Option<&Element>) -> Leftovers {
         let mut all = Leftovers::default();
         let Some(user) = user else {
             return Leftovers { unchecked: vec!["any bucket without iam:GetUser".to_owned()], ..all };
@@ -120,17 +125,8 @@ impl Leftovers {
         reply.ok()
     }
 
-    /// A table after a blank line; empty if nothing was found.
-    pub(super) fn text(&self) -> String {
-        let mut rows = table(&["STAYS", "BUCKET", "NAME", "WITHOUT THE USER IT"]);
-        for Leftover { kind, bucket, name, outcome } in &self.found {
-            rows.add_row([*kind, &printable(bucket), &printable(name), outcome]);
-        }
-        if self.found.is_empty() { String::new() } else { format!("\n{}\n", rows.trim_fmt()) }
-    }
-
     /// Says that the search was incomplete, if it was.
-    pub(super) fn warning(&self) -> Option<String> {
+    pub fn warning(&self) -> Option<String> {
         let shown = self.unchecked.chunks(UNCHECKED_SHOWN).next()?.join(", ");
         let more = if self.unchecked.len() > UNCHECKED_SHOWN { ", …" } else { "" };
         Some(format!("could not search {}{more} for the user's work", printable(&shown)))
