@@ -23,6 +23,8 @@ impl Endpoint {
         match Endpoint::split(url)? {
             (endpoint, target) if target.bytes().all(|byte| byte == b'/') => Ok(endpoint),
             (endpoint, _) => {
+                // The query may be a presigned URL's.
+                let url = url.split('?').next().unwrap_or_default();
                 Err(Error::Config(format!("the endpoint {url:?} can't have a path or query; use {endpoint}")))
             }
         }

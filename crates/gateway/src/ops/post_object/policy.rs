@@ -111,6 +111,7 @@ impl FormPolicy {
             return Err(denied("Policy expired."));
         }
         if let Some(condition) = &self.misnamed {
+            let condition = if names_secret(condition) { "one about a token or key" } else { condition };
             return Err(denied(&format!(
                 "Policy Condition failed: {condition}. A field's name must begin with $."
             )));
@@ -130,6 +131,7 @@ impl FormPolicy {
                 Comparison::StartsWith => (value.starts_with(text.as_str()), "starts-with"),
             };
             if !is_met {
+                let text = if names_secret(field) { "…" } else { text };
                 return Err(denied(&format!(
                     "Policy Condition failed: [\"{operator}\", \"${field}\", \"{text}\"]"
                 )));
@@ -181,6 +183,14 @@ fn number(value: &Value) -> Option<u64> {
 
 fn invalid(why: &str) -> S3Error {
     S3Error::message(ErrorCode::InvalidPolicyDocument, format!("Invalid Policy: {why}"))
+}
+
+/// Refusals reach logs and the live trace, so they don't quote the values of these fields.
+fn names_secret(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    ["x-amz-security-token", "x-amz-server-side-encryption-customer-key"]
+        .iter()
+        .any(|name| text.contains(name))
 }
 
 fn denied(why: &str) -> S3Error {
@@ -252,6 +262,16 @@ mod tests {
         let refusal =
             check(r#"{"bucket": "photos", "key": "k"}, ["eq", "key", "k"]"#, "key", "k").expect_err("unmet");
         assert!(refusal.starts_with("403 ") && refusal.ends_with("begin with $."), "{refusal}");
+    }
+
+    #[test]
+    fn a_refusal_quotes_no_token() {
+        for condition in
+            [r#"{"X-Amz-Security-Token": "t0ken"}"#, r#"["eq", "x-amz-security-token", "t0ken"]"#]
+        {
+            let refusal = check(condition, "key", "k").expect_err("unmet");
+            assert!(refusal.contains("Condition failed") && !refusal.contains("t0ken"), "{refusal}");
+        }
     }
 
     // object-api 26
