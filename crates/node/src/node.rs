@@ -3,7 +3,7 @@
 use crate::admission::{end_upgrade, take_in};
 use crate::background::{self, BackgroundWork};
 use crate::backup_service::BackupService;
-use crate::control::{Member, Report, Rivals, Sources, SpaceWatch, level, name_of};
+use crate::control::{FindingShare, Member, Report, Rivals, Sources, SpaceWatch, level, name_of};
 use crate::damaged_index;
 use crate::disks::backing::space_pools;
 use crate::first_code;
@@ -91,6 +91,7 @@ impl Node {
         world: &World,
         words: &Words,
     ) -> Result<Node, StartError> {
+        let _starting = FindingShare::starting();
         let Local { host, engine, scrub, engine_watch, storage, has_others } =
             Local::open(&mut unjoined_node, settled, settings, world, words).await?;
         let is_data_disk = settings.cluster.disk_node.is_some() && storage.is_some();
@@ -189,6 +190,7 @@ impl Node {
         });
         access.go_on(unjoined_node.control.clone().watch_disks());
         access.go_on(unjoined_node.control.clone().watch_space());
+        access.go_on(unjoined_node.control.clone().watch_findings());
         access.go_on(unjoined_node.control.clone().call_roll(unjoined_node.dial.clone()));
     }
 

@@ -1,7 +1,7 @@
 //! A process before its roles start: it has a data directory and an id, can be asked who it is, and gets its cluster.
 
 use crate::address_book::AddressBook;
-use crate::control::NodeControl;
+use crate::control::{FindingShare, NodeControl};
 use crate::disks::DiskSet;
 use crate::forming::{Clearance, Founding, Invitations, Settled, Waiting, check_seeds, founds_alone, settle};
 use crate::node_network::{self, Credentials, Offers, Others};
@@ -172,6 +172,7 @@ impl UnjoinedNode {
         world: &'a World,
     ) -> LocalBoxFuture<'a, Result<Settled, StartError>> {
         Box::pin(async move {
+            let _starting = FindingShare::starting();
             let others = Others(self.network.clone());
             let beginning = &settings.cluster.beginning;
             let suffice = |founders| crate::first_code::check(&settings.cluster, founders);

@@ -1,7 +1,6 @@
 //! `esker admin`: what operators ask of a cluster, through any of its nodes.
 
 mod cluster_access;
-mod deliveries;
 mod disks;
 mod erasure;
 mod groups;
@@ -301,10 +300,8 @@ async fn carry_out(session: &Session, command: Command) -> Result<Report, Error>
     match command {
         Command::Status { shown, check } => {
             let mut status = session.status().await?;
+            status.complete_warnings();
             let has_quorum = status.groups.iter().all(|group| group.quorum);
-            if let Some(gateway) = session.gateway.as_ref().filter(|_| has_quorum) {
-                status.warnings.extend(deliveries::warnings(gateway).await);
-            }
             let mut report = show(&status, shown, table::status);
             if let Some(gateway) = session.gateway.as_ref().filter(|_| has_quorum) {
                 report = crate::import::with_imports(gateway, report).await;

@@ -1,8 +1,10 @@
 //! The state of a cluster as people read it.
 
 use crate::format::{align_right, bytes, counted, span, table};
+use esker_client::api::cluster::findings::Severity;
 use esker_client::api::cluster::status::{Group, Margin, Node, Redundancy, Status};
 use esker_client::api::cluster::upgrade::{COMMAND, Upgrade, Upgraded};
+use esker_s3::printable::printable;
 
 /// All of it.
 pub(super) fn status(status: &Status) -> String {
@@ -28,12 +30,7 @@ pub(super) fn status(status: &Status) -> String {
         line(format!("erasure   {}", super::erasure::summary(erasure)));
     }
     line(if status.healthy { "health    ok".to_owned() } else { "health    needs attention:".to_owned() });
-    for problem in &status.problems {
-        line(format!("          - {problem}"));
-    }
-    for warning in &status.warnings {
-        line(format!("warning   {warning}"));
-    }
+    findings(status).into_iter().for_each(&mut line);
     if !status.buckets_without_versioning.is_empty() {
         line(unversioned(&status.buckets_without_versioning));
     }
@@ -74,6 +71,21 @@ pub(super) fn status(status: &Status) -> String {
         work.repairs_pending + work.damage_pending,
     ));
     text
+}
+
+/// The problems and then the warnings, each kind followed by its meaning and its remedy.
+fn findings(status: &Status) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (severity, prefix) in [(Severity::Problem, "          - "), (Severity::Warning, "warning   ")] {
+        for section in status.sections(severity) {
+            lines.extend(section.texts.iter().map(|text| format!("{prefix}{}", printable(text))));
+            if let Some(finding) = section.explained_by {
+                lines.push(format!("            {}: {}", finding.kind, finding.meaning));
+                lines.push(format!("            What to do: {}", finding.remedy));
+            }
+        }
+    }
+    lines
 }
 
 const UNKNOWN_REDUNDANCY: &str = "copies    unknown: a Raft group has no quorum or did not answer, or the node that answered is starting or runs a release before 0.5";
@@ -326,6 +338,7 @@ fn data(status: &Status) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use esker_client::api::cluster::kinds::{DELIVERY_FAILING, NODE_DOWN};
     use esker_client::api::cluster::status::{Data, DataDir, Disk, Follower, Scrub, Settings};
 
     #[test]
@@ -339,6 +352,25 @@ mod tests {
     fn a_status_without_a_topology_does_not_look_like_an_empty_cluster() {
         let unknown = Status::default();
         assert_eq!((nodes(&unknown).trim(), &*data(&unknown)), (NO_TOPOLOGY, "data: unknown"));
+    }
+
+    #[test]
+    fn each_kind_is_explained_once_and_no_text_adds_a_line() {
+        let mut status = Status::default();
+        let problems = vec![NODE_DOWN.finding("a"), NODE_DOWN.finding("b\nhealth    ok")];
+        status.set_findings(problems, vec![DELIVERY_FAILING.finding("c")]);
+        assert_eq!(
+            findings(&status),
+            [
+                "          - a".to_owned(),
+                r#"          - "b\nhealth    ok""#.to_owned(),
+                format!("            node_down: {}", NODE_DOWN.meaning),
+                format!("            What to do: {}", NODE_DOWN.remedy),
+                "warning   c".to_owned(),
+                format!("            delivery_failing: {}", DELIVERY_FAILING.meaning),
+                format!("            What to do: {}", DELIVERY_FAILING.remedy),
+            ]
+        );
     }
 
     #[test]

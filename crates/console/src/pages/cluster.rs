@@ -10,6 +10,7 @@ use crate::view::{self, Tone, badge, card, chart};
 use esker_access::Action;
 use esker_client::api::Call;
 use esker_client::api::cluster::erasure::Erasure;
+use esker_client::api::cluster::findings::{Section, Severity};
 use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, ServerDiskState, Status};
 use maud::{Markup, html};
 
@@ -29,6 +30,7 @@ fn node_badge(node: &Node) -> Markup {
 
 async fn status(cx: &Context<'_>) -> Result<Status> {
     let mut status: Status = cx.store.json(Call::Status.request()).await?;
+    status.complete_warnings();
     status.nodes.retain(|node| node.state != "removed");
     status.nodes.sort_by(|a, b| a.address.cmp(&b.address));
     Ok(status)
@@ -62,13 +64,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         ]))
         @for line in status.redundancy.iter().flat_map(Redundancy::details) { p { "May fail " (line) "." } }
         @if let Some(forecast) = &status.forecast { p { "Forecast: " (forecast.to_string()) "." } }
-        @if status.problems.is_empty() { p.notice.good { "Healthy. Nothing needs attention." } }
-        @else {
-            div.notice.bad {
-                div { h2 { "Needs attention" } ul { @for problem in &status.problems { li { (problem) } } } }
-            }
-        }
-        @for warning in &status.warnings { p.notice.warning { "Warning: " (warning) } }
+        (findings(&status))
         @for note in &status.notes { p.muted { "Note: " (note) } }
         @if !status.buckets_without_versioning.is_empty() {
             p.notice.warning {
@@ -87,6 +83,42 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         (card("Metadata groups", "", &groups(&status)))
     };
     Ok(Page::new("Cluster", content))
+}
+
+/// An earlier release sends no findings, and its silence about jobs is no good news.
+fn findings(status: &Status) -> Markup {
+    let (problems, warnings) = (status.sections(Severity::Problem), status.sections(Severity::Warning));
+    html! {
+        @if status.findings.as_ref().is_some_and(Vec::is_empty) { p.notice.good { "Healthy. Nothing needs attention." } }
+        @if !problems.is_empty() { div.notice.bad { (sections("Needs attention", &problems)) } }
+        @if !warnings.is_empty() { div.notice.warning { (sections("Warnings", &warnings)) } }
+    }
+}
+
+fn sections(title: &str, sections: &[Section<'_>]) -> Markup {
+    html! {
+        div {
+            h2 { (title) }
+            ul {
+                @for section in sections {
+                    li {
+                        @for text in &section.texts { div { strong { (text) } } }
+                        @if let Some(finding) = section.explained_by {
+                            div { code { (finding.kind) } ": " (finding.meaning) }
+                            div { "What to do: " (with_code(&finding.remedy)) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Remedies have their commands in backticks.
+fn with_code(text: &str) -> Markup {
+    html! {
+        @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } }
+    }
 }
 
 /// `exceeded` is shown where too much has failed already.
@@ -302,6 +334,19 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
 mod tests {
     use super::*;
     use esker_client::api::cluster::erasure::Walk;
+    use esker_client::api::cluster::kinds::DELIVERY_FAILING;
+
+    #[test]
+    fn only_an_empty_list_is_healthy_and_findings_stay_text() {
+        let mut status = Status { healthy: true, ..Status::default() };
+        assert_eq!(findings(&status).into_string(), "");
+        status.set_findings(Vec::new(), Vec::new());
+        assert!(findings(&status).into_string().contains("Nothing needs attention"));
+        status.set_findings(Vec::new(), vec![DELIVERY_FAILING.finding("<b>")]);
+        let page = findings(&status).into_string();
+        assert!(page.contains("&lt;b&gt;") && page.contains("<code>esker target list</code>"), "{page}");
+        assert!(!page.contains("Nothing needs attention"), "{page}");
+    }
 
     #[test]
     fn stripes_still_lack_shards_after_their_loss_was_accepted() {

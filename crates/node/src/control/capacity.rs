@@ -2,6 +2,8 @@
 
 use super::sharing;
 use super::status::{Disk, Margin, Status};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_client::api::cluster::outlook::DisksNeeded;
 use esker_client::format::{bytes, counted};
 use esker_durability::room::Store;
@@ -9,16 +11,16 @@ use esker_durability::room::Store;
 /// Operators are warned when this much more data would leave no room for a rebuild.
 const NOTICE_PERCENT: u64 = 10;
 
-/// Lowers the margins of the service to the failures that can be rebuilt, and says what the store lacks. `rebuilding` is the
+/// Lowers the margins of the service to the failures that can be rebuilt, and warns of what the store lacks. `rebuilding` is the
 /// store with the room that is left once further disks have taken over the index.
-pub(super) fn assess(status: &mut Status, store: &Store, rebuilding: &Store) {
+pub(super) fn assess(status: &mut Status, store: &Store, rebuilding: &Store) -> Vec<Finding> {
     status.disks_needed =
         store.disks_needed().map(|more| DisksNeeded { count: more.count, size_bytes: more.size_bytes });
-    limit_margins(
+    let mut warnings = Vec::from_iter(limit_margins(
         status,
         |margin| rebuilds(rebuilding, margin),
         |margin| rebuilds(&rebuilding.grown(NOTICE_PERCENT), margin),
-    );
+    ));
     if status.disks_needed.is_some() && problem(status).is_none() {
         let sharing = match current_disks(status).any(|disk| disk.other_sharers > 0) {
             true => {
@@ -27,8 +29,10 @@ pub(super) fn assess(status: &mut Status, store: &Store, rebuilding: &Store) {
             }
             false => "",
         };
-        status.warnings.push(format!("the store is nearly full: {}{sharing}", remedy(status)));
+        let text = format!("the store is nearly full: {}{sharing}", remedy(status));
+        warnings.push(kinds::STORE_NEARLY_FULL.finding(text));
     }
+    warnings
 }
 
 fn rebuilds(store: &Store, most: Margin) -> Margin {
@@ -36,12 +40,16 @@ fn rebuilds(store: &Store, most: Margin) -> Margin {
 }
 
 /// `now` and `soon` say how many of so many failures of nodes or hosts can be rebuilt.
-fn limit_margins(status: &mut Status, now: impl Fn(Margin) -> Margin, soon: impl Fn(Margin) -> Margin) {
+fn limit_margins(
+    status: &mut Status,
+    now: impl Fn(Margin) -> Margin,
+    soon: impl Fn(Margin) -> Margin,
+) -> Option<Finding> {
     let shared = sharing::on_one_device(&status.disks).into_iter().filter(|set| !sharing::is_allowed(set));
     let per_device =
         shared.map(|set| set.iter().filter(|disk| !disk.is_index_disk).count()).fold(1, usize::max);
-    let Some(redundancy) = &mut status.redundancy else { return };
-    let Some(service) = &mut redundancy.without_outage else { return };
+    let redundancy = status.redundancy.as_mut()?;
+    let service = redundancy.without_outage.as_mut()?;
     let data_disks = redundancy.data_disks.and_then(|margins| margins.without_lasting_outage);
     let promised = Margin { disks: data_disks.unwrap_or(service.disks), ..*service };
     let nodes = Margin { disks: promised.disks * per_device, ..promised };
@@ -61,10 +69,10 @@ fn limit_margins(status: &mut Status, now: impl Fn(Margin) -> Margin, soon: impl
     } else if soon != promised {
         format!("with {NOTICE_PERCENT} % more data, there will be no room to rebuild {}", too_many(soon))
     } else {
-        return;
+        return None;
     };
     redundancy.rebuild_room_is_short = true;
-    status.warnings.push(format!("{warning}: add disks, or delete data"));
+    Some(kinds::REBUILD_ROOM_SHORT.finding(format!("{warning}: add disks, or delete data")))
 }
 
 /// That the store needs more disks, once that holds up rebuilds or uploads.
@@ -108,6 +116,7 @@ fn remedy(status: &Status) -> String {
 mod tests {
     use super::*;
     use crate::control::status::{Node, Redundancy};
+    use crate::control::testing::texts;
     use esker_client::api::cluster::erasure::{Erasure, Walk};
     use esker_client::api::cluster::outlook::DiskMargins;
 
@@ -124,8 +133,8 @@ mod tests {
         };
         let mut status = Status { redundancy: Some(redundancy), ..Status::default() };
         let room = |nodes: usize| move |most: Margin| Margin { disks: most.disks.min(nodes), ..most };
-        limit_margins(&mut status, room(now), room(soon));
-        (status.redundancy.unwrap(), status.warnings.concat())
+        let warning = limit_margins(&mut status, room(now), room(soon));
+        (status.redundancy.unwrap(), texts(warning).concat())
     }
 
     #[test]

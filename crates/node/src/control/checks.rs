@@ -3,6 +3,8 @@
 use super::report::SUMMARY_TIMEOUT;
 use super::status::Status;
 use super::{buckets, root_keys, time, unreadable};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_env::Clock;
 use esker_rpc::{Metadata, MetadataError};
 use esker_types::GroupId;
@@ -21,15 +23,16 @@ pub(super) async fn in_time<T>(
 /// What the checks found besides the status's own fields.
 #[derive(Default)]
 pub(super) struct Findings {
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<Finding>,
+    pub(super) of_jobs: Vec<Finding>,
     /// The problem, if it is not known whether data was lost.
-    pub(super) unknown_loss: Option<String>,
+    pub(super) unknown_loss: Option<Finding>,
 }
 
 impl Findings {
     fn or_warn<T: Default>(&mut self, result: Result<T, Unanswered>, question: &str) -> T {
         result.unwrap_or_else(|Unanswered| {
-            self.warnings.push(unknown(question));
+            self.warnings.push(kinds::CHECK_UNANSWERED.finding(unknown(question)));
             T::default()
         })
     }
@@ -54,17 +57,25 @@ pub(super) async fn run(metadata: &dyn Metadata, clock: &dyn Clock, status: &mut
         status.several_root_keys = findings.or_warn(pairs, "whether several pairs of root keys work");
         match lost {
             Ok(count) => status.data.unreadable = count,
-            Err(Unanswered) => findings.unknown_loss = Some(unknown("whether data was lost")),
+            Err(Unanswered) => {
+                findings.unknown_loss = Some(kinds::HEALTH_UNKNOWN.finding(unknown("whether data was lost")));
+            }
         }
     }
     if groups.contains(&GroupId::DIRECTORY) {
-        let (wrong_time, future) =
-            tokio::join!(time::wrong_time(metadata, clock), time::future_buckets(metadata, &groups));
-        let warnings = [
-            findings.or_warn(wrong_time, "whether the store's time is right"),
-            findings.or_warn(future, "whether buckets have dates in the future"),
-        ];
-        findings.warnings.extend(warnings.into_iter().flatten());
+        let (wrong_time, future, of_jobs) = tokio::join!(
+            time::wrong_time(metadata, clock),
+            time::future_buckets(metadata, &groups),
+            in_time(esker_jobs::findings(metadata, &groups, clock.now()))
+        );
+        let wrong_time = findings.or_warn(wrong_time, "whether the store's time is right");
+        let future = findings.or_warn(future, "whether buckets have dates in the future");
+        findings.warnings.extend(wrong_time.map(|text| kinds::CLOCK_WRONG.finding(text)));
+        findings.warnings.extend(future.map(|text| kinds::FUTURE_DATES.finding(text)));
+        findings.of_jobs = of_jobs.unwrap_or_else(|Unanswered| {
+            let text = "the state of jobs and mirrors could not be read. See esker job list";
+            vec![kinds::CHECK_UNANSWERED.finding(text)]
+        });
     }
     findings
 }
@@ -89,13 +100,17 @@ mod tests {
             run(&metadata, &*clock, &mut Status { groups, ..Status::default() }).await
         };
         let findings = check().await;
-        assert_eq!((findings.warnings, findings.unknown_loss), (Vec::new(), None));
+        assert_eq!(
+            (findings.warnings, findings.of_jobs, findings.unknown_loss),
+            (Vec::new(), Vec::new(), None)
+        );
 
         for fault in [Fault::Refuse(MetadataError::Failed("a test".to_owned())), Fault::Stall(0)] {
             metadata.set(Call::Query, fault);
-            let Findings { warnings, unknown_loss } = check().await;
-            assert_eq!(warnings.iter().filter(|it| it.contains("not known")).count(), 4, "{warnings:?}");
+            let Findings { warnings, of_jobs, unknown_loss } = check().await;
+            assert_eq!(warnings.iter().filter(|it| it.text.contains("not known")).count(), 4, "{warnings:?}");
             assert!(unknown_loss.is_some());
+            assert!(matches!(&of_jobs[..], [only] if only.text.contains("could not be read")), "{of_jobs:?}");
         }
     }
 

@@ -4,6 +4,8 @@
 use super::changes::{HasAll, only_with};
 use super::status::{Group, ServerDisk, ServerDiskState, Status};
 use super::{index_disks, stakes};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_client::format::counted;
 use esker_cluster::ClusterView;
 use esker_cluster::stripe::Dependents;
@@ -105,7 +107,7 @@ pub(super) fn complete(view: &ClusterView, mut disks: Vec<ServerDisk>) -> Vec<Se
 }
 
 /// That the service is down, if a group lacks a quorum because too few of its voters run, and not only for an election.
-pub(super) fn outage(status: &Status) -> Option<String> {
+pub(super) fn outage(status: &Status) -> Option<Finding> {
     let runs = |voter: &&String| {
         let is_active =
             |disk: &&ServerDisk| matches!(disk.state, ServerDiskState::Running | ServerDiskState::Starting);
@@ -123,14 +125,16 @@ pub(super) fn outage(status: &Status) -> Option<String> {
         false => "",
     };
     is_down.then(|| {
-        "requests fail: too few voting disks are available. Mount the failed disks and run esker admin disk replace for each, \
-         and start any server or --disk that is missing. If they are lost for good, use esker salvage on the surviving disks"
-            .to_owned() + last_resort
+        kinds::NO_QUORUM.finding(format!(
+            "requests fail: too few voting disks are available. Mount the failed disks and run esker admin disk replace for each, \
+             and start any server or --disk that is missing. If they are lost for good, use esker salvage on the surviving \
+             disks{last_resort}"
+        ))
     })
 }
 
 /// What needs attention, with the command that mends it.
-pub(super) fn problems(status: &Status) -> Vec<String> {
+pub(super) fn problems(status: &Status) -> Vec<Finding> {
     let is_down = outage(status).is_some();
     let problem = |disk: &ServerDisk| {
         let ServerDisk { address, reason, .. } = disk;
@@ -168,7 +172,15 @@ pub(super) fn problems(status: &Status) -> Vec<String> {
             _ => None,
         }
     };
-    status.disks.iter().filter(|disk| !is_given_up(status, disk)).filter_map(problem).collect()
+    let finding = |disk: &ServerDisk| {
+        let kind = match disk.state {
+            ServerDiskState::Unknown => kinds::DISK_MISSING,
+            ServerDiskState::Starting => kinds::DISK_STARTING,
+            _ => kinds::DISK_FAILED,
+        };
+        Some(kind.finding(problem(disk)?))
+    };
+    status.disks.iter().filter(|disk| !is_given_up(status, disk)).filter_map(finding).collect()
 }
 
 fn kind_and_flag(disk: &ServerDisk) -> (&'static str, &'static str) {
@@ -216,7 +228,7 @@ pub(super) fn is_out_of_use(status: &Status, address: &str) -> bool {
 }
 
 /// Disks that do no harm, but are of no use either.
-pub(super) fn warnings(status: &Status) -> Vec<String> {
+pub(super) fn warnings(status: &Status) -> Vec<Finding> {
     let warning = |disk: &ServerDisk| {
         let ServerDisk { address, reason, .. } = disk;
         let (kind, flag) = kind_and_flag(disk);
@@ -236,7 +248,7 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
              disk replace {address}"
         ))
     };
-    status.disks.iter().filter_map(warning).collect()
+    status.disks.iter().filter_map(warning).map(|text| kinds::DISK_UNUSED.finding(text)).collect()
 }
 
 /// The `absent` nodes, and those that can't recover lost data without them. A recovery ends only when every node of its
@@ -284,7 +296,7 @@ pub(super) fn check_new(
 mod tests {
     use super::*;
     use crate::control::status::{Node, Settings};
-    use crate::control::testing::view_at;
+    use crate::control::testing::{texts, view_at};
     use ServerDiskState::{Empty, Failed, Removed, Running, Starting, Unknown};
 
     fn disk(address: &str, state: ServerDiskState) -> ServerDisk {
@@ -312,7 +324,7 @@ mod tests {
         let reported = vec![holding(9, disk("/0", Removed)), holding(2, disk("/2", Running))];
         assert_eq!(absent_nodes(&view, reported.clone()), BTreeSet::from([0, 1].map(NodeId)));
         let status = Status { disks: complete(&view, reported), ..Status::default() };
-        let [old, left_out] = &problems(&status)[..] else { panic!("{:?}", problems(&status)) };
+        let [old, left_out] = &texts(problems(&status))[..] else { panic!("{:?}", problems(&status)) };
         assert!(old.contains("Mount the replacement, or empty this disk"), "{old}");
         assert!(left_out.contains("with that --disk") && left_out.contains("disk drain /1"), "{left_out}");
     }
@@ -329,7 +341,7 @@ mod tests {
             outage(&Status { disks: disks.collect(), groups, ..Status::default() })
         };
         assert!(
-            outage(&[Running, Empty, Failed, Running]).is_some_and(|text| text.starts_with("requests fail"))
+            outage(&[Running, Empty, Failed, Running]).is_some_and(|it| it.text.starts_with("requests fail"))
         );
         assert_eq!((outage(&[Running, Starting, Failed]), outage(&[])), (None, None));
     }
@@ -363,7 +375,7 @@ mod tests {
                 settings: Some(Settings { replicas: 3, voters: 3 }),
                 ..Status::default()
             };
-            problems(&status).join("\n")
+            texts(problems(&status)).join("\n")
         };
         assert_eq!(
             problem(3, 128),

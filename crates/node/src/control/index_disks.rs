@@ -3,6 +3,8 @@
 use super::problems::name_of;
 use super::status::{Node, ServerDisk, ServerDiskState, Status};
 use crate::settings::Disks;
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_client::format::bytes;
 use esker_cluster::ClusterView;
 use esker_rpc::index_disks::{server_of, superseded};
@@ -52,58 +54,66 @@ fn name(node: &Node) -> String {
     }
 }
 
-pub(super) fn problems(status: &Status) -> Vec<String> {
+pub(super) fn problems(status: &Status) -> Vec<Finding> {
     let full = status.nodes.iter().filter(|node| node.index_space.is_some_and(|space| space.full));
     full.map(|node| format!("{} is full, and all uploads need room in the index: {REMEDY}", name(node)))
+        .map(|text| kinds::INDEX_DISK_FULL.finding(text))
         .collect()
 }
 
-pub(super) fn warnings(status: &Status) -> Vec<String> {
+pub(super) fn warnings(status: &Status) -> Vec<Finding> {
     let nearly_full = status.nodes.iter().filter_map(|node| {
         let space = node.index_space.filter(|space| {
             !space.full && space.free_bytes < space.capacity_bytes / 100 * FREE_PERCENT_MIN
         })?;
-        Some(format!(
+        Some(kinds::INDEX_DISK_NEARLY_FULL.finding(format!(
             "{} has only {} of {} free: {REMEDY}",
             name(node),
             bytes(space.free_bytes),
             bytes(space.capacity_bytes)
-        ))
+        )))
     });
     let runs = |disk: &ServerDisk| disk.state == ServerDiskState::Running;
     let self_indexed =
         status.disks.iter().filter(|disk| runs(disk) && !disk.is_index_disk && disk.blob_index.is_none());
     let self_indexed = self_indexed.filter(|disk| beside(status, disk).next().is_some()).map(|disk| {
         let when = if beside(status, disk).any(runs) { "" } else { "once an index disk runs, " };
-        format!("data disk {} keeps its blob index on itself, which is slower: {when}restart the server to move it", disk.address)
+        kinds::BLOB_INDEX_ON_DATA_DISK.finding(format!(
+            "data disk {} keeps its blob index on itself, which is slower: {when}restart the server to move it",
+            disk.address
+        ))
     });
     let leaving = status.disks.iter().filter(|disk| runs(disk)).filter_map(|disk| {
         let used = beside(status, disk)
             .find(|it| it.state == ServerDiskState::Removed && disk.blob_index.as_ref() == Some(&it.path))?;
-        Some(format!(
+        Some(kinds::INDEX_MOVING.finding(format!(
             "data disk {} has yet to move its blob index: keep {} mounted until then",
             disk.address, used.path
-        ))
+        )))
     });
     nearly_full.chain(self_indexed).chain(leaving).chain(too_few(status)).collect()
 }
 
 /// The warning for a server that is alone, and keeps the index on fewer than three disks.
-fn too_few(status: &Status) -> Option<String> {
+fn too_few(status: &Status) -> Option<Finding> {
     let server = server_of(&status.disks.first()?.address);
     let is_alone = status.disks.iter().all(|disk| server_of(&disk.address) == server);
     let index_disks = status.disks.iter().filter(|disk| disk.is_index_disk && disk.node.is_some()).count();
     let has_few_voters = matches!(status.groups.first()?.voters.len(), 1 | 2);
-    Disks::index_risk(index_disks).filter(|_| is_alone && has_few_voters).map(str::to_owned)
+    Disks::index_risk(index_disks)
+        .filter(|_| is_alone && has_few_voters)
+        .map(|text| kinds::FEW_INDEX_DISKS.finding(text))
 }
 
 /// The warning, while data disks still have the index although their server has index disks.
-pub(super) fn pending_move(view: &ClusterView) -> Option<String> {
+pub(super) fn pending_move(view: &ClusterView) -> Option<Finding> {
     let left = superseded(view.nodes()).into_iter().filter_map(|node| Some(&view.present(node)?.info));
     let left: Vec<&str> =
         left.filter(|info| info.roles.has(NodeRole::Metadata)).map(|info| info.address.as_str()).collect();
-    (!left.is_empty())
-        .then(|| format!("the index is moving to the index disks, and is still on {}", left.join(", ")))
+    (!left.is_empty()).then(|| {
+        kinds::INDEX_MOVING
+            .finding(format!("the index is moving to the index disks, and is still on {}", left.join(", ")))
+    })
 }
 
 #[cfg(test)]
@@ -111,7 +121,12 @@ mod tests {
     use super::*;
     use crate::control::disks;
     use crate::control::status::{Group, Settings};
+    use crate::control::testing::texts;
     use esker_client::api::cluster::outlook::IndexSpace;
+
+    fn warnings(status: &Status) -> Vec<String> {
+        texts(super::warnings(status))
+    }
 
     fn server(index_state: ServerDiskState) -> Status {
         let data = |address: &str| ServerDisk {
@@ -149,7 +164,7 @@ mod tests {
     fn a_failed_index_disk_is_dispensable_only_while_the_index_has_a_quorum() {
         for (quorum, expected) in [(true, "other disks have the index"), (false, "do not erase it")] {
             let groups = vec![Group { quorum, ..Group::default() }];
-            let text = disks::problems(&Status { groups, ..server(ServerDiskState::Failed) }).concat();
+            let text = texts(disks::problems(&Status { groups, ..server(ServerDiskState::Failed) })).concat();
             assert!(text.starts_with("index disk a:1/ssd failed") && text.contains(expected), "{text}");
             assert_eq!(text.contains("mount an empty disk"), quorum, "{text}");
         }

@@ -11,6 +11,7 @@ mod disk_control;
 mod disks;
 mod erasure;
 mod forecast;
+mod gauges;
 mod index_disks;
 pub(crate) mod level;
 mod node;
@@ -33,8 +34,9 @@ pub(crate) mod upgrade;
 
 pub(crate) use changes::displaced;
 pub(crate) use esker_client::api::cluster::status;
-pub use forecast::METRICS;
 pub(crate) use forecast::SpaceWatch;
+pub(crate) use gauges::FindingShare;
+pub use gauges::METRICS;
 pub(crate) use node::Member;
 pub use node::NodeControl;
 pub(crate) use problems::name_of;

@@ -5,7 +5,7 @@ use super::forecast::ReplicaReply;
 use super::report::Report;
 use super::rivals::Rivals;
 use super::status::{FORMAT, Status};
-use super::{address, agreed, shards, stakes, status, upgrade};
+use super::{address, agreed, shards, stakes, upgrade};
 use crate::address_book::AddressBook;
 use crate::backup_service::BackupService;
 use crate::disks::DiskSet;
@@ -15,7 +15,7 @@ use crate::open_stores::{Render, World};
 use crate::proposals::Proposals;
 use crate::root::RootRow;
 use async_trait::async_trait;
-use esker_client::api::cluster::AddedNode;
+use esker_client::api::cluster::{AddedNode, kinds};
 use esker_cluster::stripe::{Census, Dependents, current_report};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_env::Random;
@@ -328,30 +328,25 @@ impl NodeControl {
         let Some(member) = self.member.get() else {
             let hello = self.founding.hello();
             let waits = self.waiting.reason().map(|reason| format!(": it waits for {reason}"));
-            return json(&Status {
+            let mut status = Status {
                 format: FORMAT,
                 version: env!("CARGO_PKG_VERSION").to_owned(),
                 cluster: hello.cluster.map(|cluster| cluster.0.simple().to_string()),
                 node: hello.node.to_string(),
-                problems: vec![format!(
-                    "this node is not a member of a cluster yet{}",
-                    waits.unwrap_or_default()
-                )],
                 disks: self.own_disks(),
-                ..status::Status::default()
-            });
+                ..Status::default()
+            };
+            let text = format!("this node is not a member of a cluster yet{}", waits.unwrap_or_default());
+            status.set_findings(vec![kinds::NODE_STARTING.finding(text)], Vec::new());
+            return json(&status);
         };
         // The leader may not know of them.
-        let rivals = member.rivals.problems();
-        if rivals.is_empty()
+        if member.rivals.problems().is_empty()
             && let Some(told) = self.better_status(member).await
         {
             return Ok(told);
         }
-        let mut status = self.own_status(member).await;
-        status.problems.splice(..0, rivals);
-        status.healthy = status.problems.is_empty();
-        json(&status)
+        json(&self.own_status(member).await)
     }
 
     /// The state as this node sees it.
@@ -364,7 +359,7 @@ impl NodeControl {
             }
             None => self.own_disks(),
         };
-        member.report.collect(disks, &*self.peers).await
+        member.report.collect(disks, member.rivals.problems(), &*self.peers).await
     }
 
     async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {

@@ -2,6 +2,8 @@
 
 use super::status::{Data, DataDir, Disk, Node, Status, UNREADABLE};
 use super::{capacity, disks, index_disks};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_client::format::{bytes, counted};
 use std::fmt;
 use std::time::Duration;
@@ -18,33 +20,44 @@ pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {
 
 /// What needs attention, for people; first what keeps clients from writing. `others` are the addresses at which other nodes
 /// were last known.
-pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
+pub(super) fn problems(status: &Status, others: &[String]) -> Vec<Finding> {
     let mut problems = Vec::from_iter(disks::outage(status));
     problems.extend(of_writes(status));
-    problems.extend(capacity::problem(status).map(|problem| format!("{problem}. {}", of_garbage(status))));
+    problems.extend(
+        capacity::problem(status)
+            .map(|problem| kinds::STORE_FULL.finding(format!("{problem}. {}", of_garbage(status)))),
+    );
     problems.extend(index_disks::problems(status));
     problems.extend(disks::problems(status));
     if status.settings.is_none() {
-        problems.push(of_the_start(others));
+        problems.push(kinds::NODE_STARTING.finding(of_the_start(others)));
     }
     for group in status.groups.iter().filter(|group| !group.quorum) {
         let buckets = match group.stopped_buckets.join(", ") {
             names if names.is_empty() => names,
             names => format!(", so these buckets are unavailable: {names}"),
         };
-        problems.push(format!("group {} has no leader that a majority follows{buckets}", group.group));
+        let kind = if group.group == 0 { kinds::NO_QUORUM } else { kinds::GROUP_UNAVAILABLE };
+        problems.push(
+            kind.finding(format!("group {} has no leader that a majority follows{buckets}", group.group)),
+        );
     }
     for group in &status.groups {
         for follower in group.followers.iter().filter(|follower| follower.lost_entries) {
-            problems.push(format!(
+            problems.push(kinds::REPLICA_INCOMPLETE.finding(format!(
                 "node {} has lost log entries of group {} that it had acknowledged, and gets them again: check its disk",
                 follower.node, group.group
-            ));
+            )));
         }
     }
     for node in taking_part(status).filter(|node| !disks::is_out_of_use(status, &node.address)) {
         if let Some(silent) = node.silent_seconds.filter(|silent| *silent >= SILENCE.as_secs_f64()) {
-            problems.push(format!("{} has not answered for {silent:.0} s", name_of(&node.id, &node.address)));
+            problems.push(
+                kinds::NODE_DOWN.finding(format!(
+                    "{} has not answered for {silent:.0} s",
+                    name_of(&node.id, &node.address)
+                )),
+            );
         }
         if let Some(disk) = &node.disk {
             problems.extend(of_disks(node, disk));
@@ -53,17 +66,18 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
     let Data { placement_groups, under_replicated, repairs, .. } = &status.data;
     if status.settings.is_some() && *placement_groups == 0 {
         problems.push(
-            "data has no places yet: the cluster decides that once its storage nodes answer".to_owned(),
+            kinds::PLACEMENT_PENDING
+                .finding("data has no places yet: the cluster decides that once its storage nodes answer"),
         );
     }
     if *under_replicated > 0 {
         let (one, several) = ("placement group lacks a replica", "placement groups lack a replica");
-        problems.push(counted(*under_replicated, one, several));
+        problems.push(kinds::UNDER_REPLICATED.finding(counted(*under_replicated, one, several)));
     }
     if let Some(late) = repairs.filter(|late| *late > 0) {
         let (one, several) =
             ("replica is late and waits to be repaired", "replicas are late and wait to be repaired");
-        problems.push(counted(late, one, several));
+        problems.push(kinds::REPLICAS_LATE.finding(counted(late, one, several)));
     }
     problems.extend(status.erasure.iter().flat_map(super::erasure::problems));
     // Before the index records them, only this node's own count is known.
@@ -71,7 +85,9 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
     if unreadable > 0 {
         let found = counted(unreadable, "blob was found", "blobs were found");
         let next = status.data.unreadable.map(|_| ": bring back missing disks, or run esker accept-loss");
-        problems.push(format!("{found} {UNREADABLE}{}", next.unwrap_or_default()));
+        problems.push(
+            kinds::DATA_UNREADABLE.finding(format!("{found} {UNREADABLE}{}", next.unwrap_or_default())),
+        );
     }
     problems
 }
@@ -84,14 +100,17 @@ fn of_garbage(status: &Status) -> String {
 }
 
 /// Warnings about groups that can't take many more changes a second.
-pub(super) fn busy_groups(status: &Status) -> Vec<String> {
+pub(super) fn busy_groups(status: &Status) -> Vec<Finding> {
     let advice = match status.groups.len() {
         1 => "spread the load over new buckets in several groups (esker admin cluster set --groups N)",
         _ => "move some of its load to buckets in other groups (esker admin groups assign BUCKET --to new)",
     };
     let busy = status.groups.iter().filter_map(|group| {
         let percent = 100.0 * group.apply_busy.filter(|share| *share > BUSY_MAX)?;
-        Some(format!("group {} spends {percent:.0} % of its time applying changes: {advice}", group.group))
+        Some(kinds::APPLY_BUSY.finding(format!(
+            "group {} spends {percent:.0} % of its time applying changes: {advice}",
+            group.group
+        )))
     });
     busy.collect()
 }
@@ -101,11 +120,11 @@ fn taking_part(status: &Status) -> impl Iterator<Item = &Node> {
 }
 
 /// Full disks, and whether writes fail.
-fn of_writes(status: &Status) -> Vec<String> {
+fn of_writes(status: &Status) -> Vec<Finding> {
     // A failed disk has no room either, but freeing some would not help.
     let in_use = taking_part(status).filter(|node| !disks::is_out_of_use(status, &node.address));
     let full = in_use.filter(|node| node.disk.as_ref().is_some_and(|disk| disk.full && !disk.retired));
-    let mut problems: Vec<String> = full
+    let mut problems: Vec<Finding> = full
         .map(|node| {
             let who = name_of(&node.id, &node.address);
             match node.disk.as_ref().is_some_and(|disk| disk.index_full) {
@@ -115,6 +134,7 @@ fn of_writes(status: &Status) -> Vec<String> {
                 false => format!("no disk of {who} has room for data: free space, or add a disk or a node"),
             }
         })
+        .map(|text| kinds::DISK_FULL.finding(text))
         .collect();
     let Data { unwritable, placement_groups, .. } = status.data;
     let is_out = |node: &Node| {
@@ -125,15 +145,15 @@ fn of_writes(status: &Status) -> Vec<String> {
     let mut storing = taking_part(status).filter(|node| node.disk.is_some() || node.placement_groups > 0);
     if unwritable > 0 && !problems.is_empty() && !storing.any(is_out) {
         // A full disk allocates nothing more, but still fills its open segment.
-        problems.push(format!(
+        problems.push(kinds::WRITES_UNAVAILABLE.finding(format!(
             "{unwritable} of {placement_groups} placement groups have no write quorum with room: their uploads are refused, \
              except those that fit into the index or into space that is already allocated"
-        ));
+        )));
     } else if unwritable > 0 {
-        problems.push(format!(
+        problems.push(kinds::WRITES_UNAVAILABLE.finding(format!(
             "writes fail: for {unwritable} of {placement_groups} placement groups, no majority of the nodes answers and \
              takes data"
-        ));
+        )));
     }
     problems
 }
@@ -148,11 +168,11 @@ fn of_the_start(others: &[String]) -> String {
 }
 
 /// What is wrong with the disks of a node.
-fn of_disks(node: &Node, disk: &Disk) -> Vec<String> {
+fn of_disks(node: &Node, disk: &Disk) -> Vec<Finding> {
     let who = name_of(&node.id, &node.address);
     let mut problems = Vec::new();
     if disk.retired {
-        problems.push(format!("the disk of {who} failed, and takes no data"));
+        problems.push(kinds::DISK_FAILED.finding(format!("the disk of {who} failed, and takes no data")));
     }
     let several = disk.data_dirs.len() > 1;
     for dir in disk.data_dirs.iter().filter(|_| several) {
@@ -171,14 +191,23 @@ fn of_disks(node: &Node, disk: &Disk) -> Vec<String> {
             _ => String::new(),
         };
         match state.as_str() {
-            "retired" => problems.push(format!("{path} of {who} failed, and takes no data: {reason}{left}")),
-            "out" => problems.push(format!("{path} of {who} is out of use: {reason}{left}")),
-            "full" if !disk.full => problems.push(format!("{path} of {who} is full: {reason}")),
+            "retired" => problems.push(
+                kinds::DISK_FAILED
+                    .finding(format!("{path} of {who} failed, and takes no data: {reason}{left}")),
+            ),
+            "out" => problems
+                .push(kinds::DISK_FAILED.finding(format!("{path} of {who} is out of use: {reason}{left}"))),
+            "full" if !disk.full => {
+                problems.push(kinds::DATA_DIR_FULL.finding(format!("{path} of {who} is full: {reason}")));
+            }
             _ => {}
         }
     }
     if disk.lacking {
-        problems.push(format!("{who} is getting back what it had on a disk that failed"));
+        problems.push(
+            kinds::DISK_RECOVERING
+                .finding(format!("{who} is getting back what it had on a disk that failed")),
+        );
     }
     problems
 }
@@ -187,6 +216,11 @@ fn of_disks(node: &Node, disk: &Disk) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::control::status::{Follower, Group, ServerDisk, ServerDiskState, Settings};
+    use crate::control::testing::texts;
+
+    fn problems(status: &Status, others: &[String]) -> Vec<String> {
+        texts(super::problems(status, others))
+    }
 
     #[test]
     fn a_store_without_room_says_that_deleted_data_is_pending() {
@@ -208,12 +242,12 @@ mod tests {
             Disk { data_dirs: vec![dir("/a", "sound", 9), dir("/b", "out", 7)], ..Disk::default() };
         let node = Node { id: "00a".to_owned(), ..Node::default() };
         assert_eq!(
-            of_disks(&node, &disk),
+            texts(of_disks(&node, &disk)),
             ["/b of node 00a is out of use: why; 7 blobs of it are on no other disk of the node"]
         );
         disk.lacking = true;
         disk.data_dirs[1].state = "retired".to_owned();
-        let told = of_disks(&node, &disk);
+        let told = texts(of_disks(&node, &disk));
         assert!(told[0].contains("takes no data: why; 7 blobs are being fetched"), "{told:?}");
         assert!(told[1].contains("getting back") && told.len() == 2, "{told:?}");
         disk = Disk { data_dirs: vec![dir("/a", "full", 9)], ..Disk::default() };
@@ -251,6 +285,11 @@ mod tests {
             assert!(told.iter().any(|told| told.contains(problem)), "{problem}: {told:?}");
         }
         assert_eq!(told.len(), 7, "a lost node is no news: {told:?}");
+        let names: Vec<String> = super::problems(&status, &[]).into_iter().map(|it| it.kind).collect();
+        assert_eq!(
+            names.join(" "),
+            "no_quorum replica_incomplete node_down disk_failed placement_pending under_replicated replicas_late"
+        );
     }
 
     #[test]
@@ -261,7 +300,7 @@ mod tests {
                 apply_busy,
                 ..Group::default()
             });
-            busy_groups(&Status { groups: groups.collect(), ..Status::default() })
+            texts(busy_groups(&Status { groups: groups.collect(), ..Status::default() }))
         };
         assert!(warnings(&[Some(0.69), None]).is_empty());
         assert!(warnings(&[Some(0.71)]).concat().contains("cluster set --groups"));

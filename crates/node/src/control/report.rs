@@ -14,6 +14,8 @@ use super::status::{
 use super::{capacity, index_disks, sharing};
 use crate::address_book::AddressBook;
 use crate::forming::Peers;
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_cluster::background::{
     Background, BackgroundStatus, NodeLiveness, under_replicated_groups, unwritable_groups,
 };
@@ -32,6 +34,7 @@ use esker_types::{ClusterId, GroupId, NodeId, NodeRole, NodeState, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// How long a group may take to tell what it counts.
@@ -65,11 +68,17 @@ pub(crate) struct Sources {
 /// Tells the state of the cluster.
 pub(crate) struct Report {
     sources: Sources,
+    /// The findings of the last status.
+    latest: watch::Sender<Vec<Finding>>,
 }
 
 impl Report {
     pub(crate) fn new(sources: Sources) -> Report {
-        Report { sources }
+        Report { sources, latest: watch::Sender::default() }
+    }
+
+    pub(super) fn latest_findings(&self) -> watch::Receiver<Vec<Finding>> {
+        self.latest.subscribe()
     }
 
     pub(super) fn space(&self) -> &SpaceWatch {
@@ -157,8 +166,13 @@ impl Report {
         }
     }
 
-    /// Everything that this node knows, and the disks that servers `reported`.
-    pub(crate) async fn collect(&self, reported: Vec<ServerDisk>, peers: &dyn Peers) -> Status {
+    /// Everything that this node knows, with the disks that servers `reported` and the problems with `rivals`.
+    pub(crate) async fn collect(
+        &self,
+        reported: Vec<ServerDisk>,
+        rivals: Vec<Finding>,
+        peers: &dyn Peers,
+    ) -> Status {
         let Sources { cluster, node, views, background, .. } = &self.sources;
         let mut view = views.latest();
         let work = background.status();
@@ -197,38 +211,41 @@ impl Report {
             ..Status::default()
         };
         let Sources { metadata, clock, .. } = &self.sources;
-        let findings = checks::run(&**metadata, &**clock, &mut status).await;
+        let checked = checks::run(&**metadata, &**clock, &mut status).await;
         if status.groups.iter().all(|group| group.quorum) {
             status.waiting_for_upgrade = super::upgrade::waiting(metadata.level(GroupId::DIRECTORY));
         }
+        let mut of_layout = Vec::new();
         if let Some(view) = &view {
             ask_index_spaces(view, &mut status.nodes, (*node, self.space()), peers).await;
-            self.assess(view, &work, &findings, &mut status).await;
+            of_layout = self.assess(view, &work, &checked, &mut status).await;
         }
         status.notes = sharing::notes(&status.disks);
-        status.warnings.extend(findings.warnings);
-        status.warnings.extend(busy_groups(&status));
-        status.warnings.extend(disks::warnings(&status));
-        status.warnings.extend(index_disks::warnings(&status));
-        status.warnings.extend(sharing::warnings(&status.disks));
-        status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
         let unknown = view.as_deref().and_then(|view| unknown_stripes(view, &status));
         status.shards_unknown = unknown.is_some();
-        status.problems = problems(&status, &self.sources.address_book.all());
-        status.problems.extend(unknown.into_iter().chain(findings.unknown_loss));
-        status.problems.splice(..0, self.corrupt_index());
-        status.healthy = status.problems.is_empty();
+        let mut found = rivals;
+        found.extend(self.corrupt_index());
+        found.extend(problems(&status, &self.sources.address_book.all()));
+        found.extend(unknown.into_iter().chain(checked.unknown_loss));
+        found.extend(of_layout.into_iter().chain(checked.warnings));
+        found.extend(busy_groups(&status));
+        found.extend(disks::warnings(&status));
+        found.extend(index_disks::warnings(&status));
+        found.extend(sharing::warnings(&status.disks));
+        found.extend(status.erasure.iter().flat_map(erasure::warnings));
+        status.set_findings(found, checked.of_jobs);
+        self.latest.send_replace(status.findings.clone().unwrap_or_default());
         status
     }
 
-    /// Adds the state of the stripes, the margins, and how long the room will last.
+    /// Adds the state of the stripes, the margins, and how long the room will last. Returns the warnings about them.
     async fn assess(
         &self,
         view: &ClusterView,
         work: &BackgroundStatus,
-        findings: &checks::Findings,
+        checked: &checks::Findings,
         status: &mut Status,
-    ) {
+    ) -> Vec<Finding> {
         let (mut rows, liveness) = (None, |node| signs_of(work, node).cloned());
         if view.erasure().ever_on && status.groups.iter().all(|group| group.quorum) {
             rows = timeout(SUMMARY_TIMEOUT, self.sources.census.status()).await.ok().and_then(Result::ok);
@@ -239,31 +256,33 @@ impl Report {
         let late = self.late_nodes(view, &status.groups).await;
         let corrupt = self.corrupt_index().is_some().then_some(self.sources.node);
         status.redundancy =
-            redundancy(view, status, &late, corrupt).filter(|_| findings.unknown_loss.is_none());
-        status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
-        status.warnings.extend(index_disks::pending_move(view));
+            redundancy(view, status, &late, corrupt).filter(|_| checked.unknown_loss.is_none());
+        let mut found = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
+        found.extend(index_disks::pending_move(view));
         let promised = |node| Some(liveness(node)?.with_all_sharers());
         let (rows, later) = (rows.unwrap_or_default(), |node| Some(promised(node)?.after_failures()));
         if status.redundancy.is_some()
             && let Some(store) = esker_cluster::room::store(view, &promised, &rows)
             && let Some(rebuilding) = esker_cluster::room::store(view, &later, &rows)
         {
-            capacity::assess(status, &store, &rebuilding);
+            found.extend(capacity::assess(status, &store, &rebuilding));
             status.forecast = self.space().forecast(&store, status);
         }
-        status.warnings.extend(forecast::warning(status));
+        found.extend(forecast::warning(status).map(|text| kinds::STORE_FILLS_UP.finding(text)));
         if self.metadata().leads(GroupId::DIRECTORY) {
             self.space().publish(status);
         }
+        found
     }
 
     /// The problem, if this node's index is corrupt.
-    fn corrupt_index(&self) -> Option<String> {
+    fn corrupt_index(&self) -> Option<Finding> {
         let Sources { node, engine, address_book, .. } = &self.sources;
         let damage = engine.as_ref()?.damage()?;
         let effect = if damage.stops_compaction { ", and uploads are refused" } else { "" };
         let advice = crate::damaged_index::advice(!address_book.all().is_empty());
-        Some(format!("the index of node {node} is corrupt{effect}: {}. {advice}", damage.description))
+        let text = format!("the index of node {node} is corrupt{effect}: {}. {advice}", damage.description);
+        Some(kinds::INDEX_CORRUPT.finding(text))
     }
 
     /// The storage nodes that have late replicas. One that can't be checked counts as late.

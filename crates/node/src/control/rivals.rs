@@ -1,5 +1,7 @@
 //! Two stores that count on one address: what each side knows of the other, and which one yields.
 
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_cluster::ViewHandle;
 use esker_rpc::transport::{Claims, NodeAddress};
 use std::collections::BTreeSet;
@@ -38,10 +40,13 @@ impl Rivals {
     }
 
     /// What the status reports.
-    pub(super) fn problems(&self) -> Vec<String> {
+    pub(super) fn problems(&self) -> Vec<Finding> {
         let advice = "stop that cluster's nodes, or give the clusters different secrets";
         let own = self.refusal().or_else(|| self.claim().map(|claim| format!("{claim}: {advice}")));
-        own.into_iter().chain(self.found.borrow().clone()).collect()
+        own.into_iter()
+            .chain(self.found.borrow().clone())
+            .map(|text| kinds::OTHER_STORE.finding(text))
+            .collect()
     }
 
     fn claim(&self) -> Option<String> {

@@ -1,6 +1,8 @@
 //! Disks of a server that share a physical device or their free space. Pure.
 
 use super::status::{ServerDisk, ServerDiskState};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_rpc::index_disks::server_of;
 use std::collections::BTreeSet;
 
@@ -39,13 +41,13 @@ pub(super) fn is_allowed(disks: &[&ServerDisk]) -> bool {
     disks.iter().all(|disk| disk.shared_device_allowed)
 }
 
-pub(super) fn warnings(disks: &[ServerDisk]) -> Vec<String> {
+pub(super) fn warnings(disks: &[ServerDisk]) -> Vec<Finding> {
     let sets = on_one_device(disks).into_iter().filter(|set| !is_allowed(set));
     sets.map(|set| {
-        format!(
+        kinds::SHARED_DEVICE.finding(format!(
             "{}, so they fail together and count as one disk: give each a device of its own",
             describe(&set)
-        )
+        ))
     })
     .collect()
 }
@@ -112,7 +114,7 @@ mod tests {
         ]
         .map(|(address, devices)| disk(address, devices));
         let shared = "disks a:1/1, a:1/2, a:1/3 share a device (sda, sdb),";
-        assert!(matches!(&warnings(&disks)[..], [only] if only.starts_with(shared)));
+        assert!(matches!(&warnings(&disks)[..], [only] if only.text.starts_with(shared)));
         assert!(matches!(&notes(&disks)[..], [only] if only.contains("of a:1/4, a:1/5 are unknown")));
         disks.iter_mut().for_each(|disk| disk.shared_device_allowed = true);
         assert!(warnings(&disks).is_empty() && notes(&disks)[0].starts_with(shared));
@@ -123,7 +125,8 @@ mod tests {
         let disks =
             ["/1", "/2"].map(|path| ServerDisk { space_pool: Some("tank".to_owned()), ..disk(path, "") });
         assert!(
-            warnings(&disks)[0].starts_with("disks /1, /2 share a file system") && notes(&disks).is_empty()
+            warnings(&disks)[0].text.starts_with("disks /1, /2 share a file system")
+                && notes(&disks).is_empty()
         );
     }
 }

@@ -1,5 +1,6 @@
-//! Small clusters for unit tests.
+//! Small clusters and other helpers for unit tests.
 
+use esker_client::api::cluster::findings::Finding;
 use esker_cluster::ClusterView;
 use esker_cluster::topology::NodeRecord;
 use esker_rpc::testing::sample;
@@ -14,6 +15,11 @@ pub(super) fn view(nodes: &[(u64, NodeState)], replicas: &[u64]) -> ClusterView 
 pub(super) fn view_at(addresses: &[&str]) -> ClusterView {
     let nodes = (0..).zip(addresses).map(|(id, address)| sample::node(id, NodeState::Active, address, ""));
     build(nodes, &[0, 1, 2])
+}
+
+/// What the findings say.
+pub(super) fn texts(findings: impl IntoIterator<Item = Finding>) -> Vec<String> {
+    findings.into_iter().map(|finding| finding.text).collect()
 }
 
 fn build(nodes: impl Iterator<Item = (NodeId, NodeRecord)>, replicas: &[u64]) -> ClusterView {

@@ -2,7 +2,9 @@
 #![expect(missing_docs, reason = "fields that their names explain have no comment")]
 
 pub mod erasure;
+pub mod findings;
 pub mod groups;
+pub mod kinds;
 pub mod outlook;
 pub mod root_keys;
 pub mod status;

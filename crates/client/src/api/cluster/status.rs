@@ -3,6 +3,7 @@
 //! Fields are only ever added. Times are durations before the moment of the answer, in seconds; sizes are bytes.
 
 use super::erasure::Erasure;
+use super::findings::Finding;
 use super::outlook::{DiskMargins, DisksNeeded, Forecast, IndexSpace};
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +23,7 @@ pub struct Status {
     /// None while the node that answers does not know yet, and from releases before 0.5.
     #[serde(default)]
     pub redundancy: Option<Redundancy>,
-    /// Weak layouts, and limits that are near, for people. They don't affect `healthy`.
+    /// The texts of the findings that don't affect `healthy`. Servers leave out those about jobs, and commands add them.
     #[serde(default)]
     pub warnings: Vec<String>,
     /// What the margins assume, for people.
@@ -42,8 +43,11 @@ pub struct Status {
     pub node: String,
     /// Whether nothing needs attention, as far as the node knows.
     pub healthy: bool,
-    /// What needs attention, for people.
+    /// The texts of the findings that make it unhealthy.
     pub problems: Vec<String>,
+    /// All problems and warnings, with their kinds. None from releases before 0.6.
+    #[serde(default)]
+    pub findings: Option<Vec<Finding>>,
     /// Buckets where nothing is kept of what is overwritten or deleted, because versioning is off or suspended: the first
     /// 100, by name.
     #[serde(default)]

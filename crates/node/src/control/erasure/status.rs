@@ -3,6 +3,8 @@
 use crate::control::problems::name_of;
 use crate::control::status::{Margin, Node, UNREADABLE};
 use esker_client::api::cluster::erasure::{Backlog, CodeUsage, Erasure, NodeShards, Run, Walk};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_client::format::counted;
 use esker_cluster::ClusterView;
 use esker_cluster::planning::LivenessOf;
@@ -264,21 +266,21 @@ fn caveats(status: &Erasure, holders: &[Holder<'_>]) -> Vec<String> {
 }
 
 /// Stripes that have lost redundancy.
-pub(in crate::control) fn problems(status: &Erasure) -> Vec<String> {
+pub(in crate::control) fn problems(status: &Erasure) -> Vec<Finding> {
     let mut problems = Vec::new();
     let Walk { damaged, without_spare, unavailable, unreadable, .. } =
         status.walk.clone().filter(|_| !status.codes.is_empty()).unwrap_or_default();
     if unreadable > 0 {
         let found = counted(unreadable, "coded blob was found", "coded blobs were found");
-        problems.push(format!(
+        problems.push(kinds::DATA_UNREADABLE.finding(format!(
             "{found} {UNREADABLE} or enough shards: esker admin erasure verify names the versions"
-        ));
+        )));
     }
     if unavailable > 0 {
         let stripes = counted(unavailable, "stripe has", "stripes have");
-        problems.push(format!(
+        problems.push(kinds::STRIPES_UNAVAILABLE.finding(format!(
             "reads fail: {stripes} too few shards on nodes that answer; bring back nodes or disks"
-        ));
+        )));
     }
     // Lost stripes are never repaired, and must not keep `upgrade check` waiting.
     let readable = damaged.saturating_sub(unreadable + unavailable);
@@ -287,29 +289,34 @@ pub(in crate::control) fn problems(status: &Erasure) -> Vec<String> {
         let lacking = counted(readable, "stripe lacks a shard", "stripes lack a shard");
         let spare = (without_spare > 0)
             .then(|| format!(", and {without_spare} would not survive the loss of another"));
-        problems.push(lacking + &spare.unwrap_or_default());
+        let kind = if spare.is_some() { kinds::NO_SPARE_SHARD } else { kinds::SHARDS_MISSING };
+        problems.push(kind.finding(lacking + &spare.unwrap_or_default()));
     }
     problems
 }
 
 /// What keeps data from being coded, or spread as its code promises.
-pub(in crate::control) fn warnings(status: &Erasure) -> Vec<String> {
+pub(in crate::control) fn warnings(status: &Erasure) -> Vec<Finding> {
     let mut warnings = Vec::new();
     if let Some(misfit) = status.misfit.as_ref().filter(|_| status.mode != "auto") {
-        warnings.push(format!("new data is stored as replicas: {misfit}"));
+        warnings.push(kinds::CODE_MISFIT.finding(format!("new data is stored as replicas: {misfit}")));
     }
     if status.paused {
-        warnings.push("background coding is paused: esker job resume coding".to_owned());
+        warnings.push(kinds::CODING_PAUSED.finding("background coding is paused: esker job resume coding"));
     }
     if let Some(walk) = status.walk.as_ref().filter(|walk| walk.misplaced > 0) {
         let stripes = counted(walk.misplaced, "stripe has", "stripes have");
-        warnings.push(format!("{stripes} too many shards on one machine or in one zone to survive its loss"));
+        warnings.push(
+            kinds::STRIPES_MISPLACED.finding(format!(
+                "{stripes} too many shards on one machine or in one zone to survive its loss"
+            )),
+        );
     }
     if status.backlog.disputed_blobs > 0 {
         let blobs = counted(status.backlog.disputed_blobs, "blob is", "blobs are");
-        warnings.push(format!(
+        warnings.push(kinds::REPLICAS_DISAGREE.finding(format!(
             "{blobs} not coded because the replicas differ or are corrupt: see the nodes' logs"
-        ));
+        )));
     }
     warnings
 }
@@ -318,6 +325,7 @@ pub(in crate::control) fn warnings(status: &Erasure) -> Vec<String> {
 mod tests {
     use super::super::testing::{cluster, settings};
     use super::*;
+    use crate::control::testing::texts;
     use esker_cluster::background::NodeLiveness;
     use esker_types::{ErasureSettings, NodeId};
 
@@ -451,7 +459,7 @@ mod tests {
         let walk = Walk { damaged: 2, without_spare: 2, unavailable: 2, ..Walk::default() };
         let found =
             problems(&Erasure { codes: vec![CodeUsage::default()], walk: Some(walk), ..Erasure::default() });
-        assert!(matches!(&found[..], [only] if only.starts_with("reads fail: 2 stripes")), "{found:?}");
+        assert!(matches!(&found[..], [only] if only.text.starts_with("reads fail: 2 stripes")), "{found:?}");
     }
 
     #[test]
@@ -459,7 +467,7 @@ mod tests {
         let (view, nodes) = cluster(&THREE, settings("2+1"));
         let found = |damaged, without_spare, unreadable| {
             let walk = WalkReport { stripes: 4, damaged, without_spare, unreadable, ..WalkReport::default() };
-            problems(&status(&view, &rows(&[], Some(walk)), &nodes, &|_| None, RUN_AT))
+            texts(problems(&status(&view, &rows(&[], Some(walk)), &nodes, &|_| None, RUN_AT)))
         };
         assert_eq!(found(3, 2, 0), ["3 stripes lack a shard, and 2 would not survive the loss of another"]);
         assert!(matches!(&found(1, 0, 1)[..], [lost] if lost.contains(UNREADABLE)));

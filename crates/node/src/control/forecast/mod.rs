@@ -5,7 +5,6 @@ mod tenants;
 mod tracker;
 mod watch;
 
-pub use watch::METRICS;
 pub(crate) use watch::SpaceWatch;
 pub(super) use watch::{ReplicaReply, ask_index_spaces};
 

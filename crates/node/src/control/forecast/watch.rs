@@ -2,6 +2,7 @@
 
 use super::history::{Growth, Sample};
 use super::tracker::{FILE, Tracker};
+use crate::control::gauges::{FULL_WITHIN, INDEX_USED, REBUILD_ROOM_SHORT};
 use crate::control::index_disks::keeps_only_index;
 use crate::control::node::{Member, NodeControl};
 use crate::control::status::{Group, Node, Status};
@@ -23,19 +24,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-esker_metric::catalogue! {
-    /// How much room the store has left.
-    pub const METRICS;
-
-    FULL_WITHIN = gauge("esker_cluster_full_within_seconds",
-        "Time until the data disks or an index disk are full, rounded up to days; 0 without a forecast or growth, and on nodes that don't lead group 0");
-    REBUILD_ROOM_SHORT = gauge("esker_cluster_rebuild_room_short",
-        "1 on the leader of group 0 while the room to rebuild a failed disk or machine is gone, or will be with 10 % more data");
-    INDEX_USED = gauge("esker_metadata_disk_used_ratio",
-        "Used share of an index disk, or of the disk of a metadata node without the storage role; 1 once only its reserve is left");
-}
-
-/// Between two updates of the gauges. Each costs the leader a whole status.
+/// Between two measurements.
 const INTERVAL: Duration = Duration::from_secs(300);
 /// How long a disk, or its node, may take to report its space.
 const SPACE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -167,10 +156,8 @@ impl NodeControl {
             sleep(INTERVAL).await;
             let Some(view) = member.views.latest() else { continue };
             tracker.update(sizes(member, &view, own)).await;
-            // Measuring sets the gauges.
-            if member.report.metadata().leads(GroupId::DIRECTORY) {
-                self.own_status(member).await;
-            } else {
+            // Measuring sets the gauges. The leader does that with each status.
+            if !member.report.metadata().leads(GroupId::DIRECTORY) {
                 watch.index_space(&view, own).await;
                 watch.publish(&Status::default());
             }

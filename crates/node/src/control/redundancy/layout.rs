@@ -3,6 +3,8 @@
 use super::Host;
 use crate::control::problems::name_of;
 use crate::control::status::{Node, Status};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_cluster::ClusterView;
 use esker_rpc::index_disks::server_of;
 use esker_types::{NodeId, NodeInfo, NodeRole, majority};
@@ -56,7 +58,7 @@ fn majorities<'a, P: Copy + Ord>(
 }
 
 /// Layouts that work, but survive less than they seem to.
-pub(in crate::control) fn warnings(view: &ClusterView, voters: &[NodeId], nodes: &[Node]) -> Vec<String> {
+pub(in crate::control) fn warnings(view: &ClusterView, voters: &[NodeId], nodes: &[Node]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for ((zone, host), majorities) in host_majorities(view, voters) {
         let Majorities { voters, placement_groups: groups } = majorities;
@@ -69,9 +71,9 @@ pub(in crate::control) fn warnings(view: &ClusterView, voters: &[NodeId], nodes:
             true => "surviving that takes three machines, each with its own --host",
             false => "move nodes to other machines, or correct their --host",
         };
-        warnings.push(format!(
+        warnings.push(kinds::HOST_HAS_MAJORITY.finding(format!(
             "host {host}{zone} has a majority of {parts}, so the service stops if it fails: {remedy}"
-        ));
+        )));
     }
     let unreplicated = view.placements().iter().filter(|placement| placement.replicas.len() == 1);
     let unreplicated: BTreeSet<String> =
@@ -79,11 +81,11 @@ pub(in crate::control) fn warnings(view: &ClusterView, voters: &[NodeId], nodes:
     for node in nodes.iter().filter(|node| unreplicated.contains(&node.id)) {
         let dirs = node.disk.as_ref().map_or(0, |disk| disk.data_dirs.len());
         if dirs > 1 {
-            warnings.push(format!(
+            warnings.push(kinds::SINGLE_COPY.finding(format!(
                 "{} has {dirs} data directories but keeps only one copy, so losing any of these disks loses data: use RAID, \
                  replicas on other nodes, or `esker split-disks`",
                 name_of(&node.id, &node.address)
-            ));
+            )));
         }
     }
     warnings

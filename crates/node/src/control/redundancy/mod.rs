@@ -11,6 +11,8 @@ pub(super) use space::replicated_bytes;
 use super::erasure::stripe_margin;
 use super::status::{Disk, Group, Margin, Node, Redundancy, Status};
 use super::tolerance::{self, Dependency, Member, NodeSet, Replica};
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::kinds;
 use esker_cluster::ClusterView;
 use esker_durability::stripe::Limits;
 use esker_types::{Code, NodeId, NodeRole, NodeState};
@@ -138,9 +140,10 @@ fn stripe_margins<'a>(
 }
 
 /// The problem, if there may be stripes and the index has not said which.
-pub(super) fn unknown_stripes(view: &ClusterView, status: &Status) -> Option<String> {
+pub(super) fn unknown_stripes(view: &ClusterView, status: &Status) -> Option<Finding> {
     (view.erasure().ever_on && status.erasure.is_none()).then(|| {
-        "the index did not answer, so it is not known whether stripes lack shards or how much may still fail".to_owned()
+        let text = "the index did not answer, so it is not known whether stripes lack shards or how much may still fail";
+        kinds::HEALTH_UNKNOWN.finding(text)
     })
 }
 

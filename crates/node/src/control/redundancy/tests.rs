@@ -192,6 +192,10 @@ fn usable_space_ends_when_the_first_node_is_full() {
     assert_eq!(usable(&status), Some(0));
 }
 
+fn warnings(view: &ClusterView, voters: &[NodeId], nodes: &[Node]) -> Vec<String> {
+    crate::control::testing::texts(super::warnings(view, voters, nodes))
+}
+
 #[test]
 fn a_host_with_a_majority_is_named_with_what_it_has() {
     let (view, status) = cluster(&["a", "a", "b", "c"], &[0, 2, 3], &[&[0, 1, 2], &[1, 2, 3]]);
