@@ -20,7 +20,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: warning}
             exp_annotations:
               summary: "a:9001 does not answer"
-              description: "The console does not answer. Others serve on as long as a majority is there; until the node is back, one failure fewer is survived."
+              description: "A node's process, machine or network is down. The others serve as long as they are a majority, but survive one failure fewer. Start the node, and it fetches what it missed. Its log says why it ended."
       - eval_time: 5m
         alertname: EskerNodeDown
         exp_alerts: []
@@ -74,7 +74,7 @@ tests:
           - exp_labels: {job: esker, severity: critical}
             exp_annotations:
               summary: "No node of esker hears a majority of the metadata nodes"
-              description: "Nothing is answered until a majority of the nodes that vote is back; nothing is lost. `esker admin status` tells which nodes are missing."
+              description: "Most nodes that vote are down or cut off. Requests fail until a majority is back; nothing is lost. Bring back the missing nodes or disks, which `esker admin status` names. If they are gone for good, run `esker salvage` on the survivors."
       - eval_time: 1m45s
         alertname: EskerNoQuorum
         exp_alerts: []
@@ -104,7 +104,7 @@ tests:
           - exp_labels: {job: esker, severity: critical}
             exp_annotations:
               summary: "Raft groups of esker don't answer: 1"
-              description: "Requests for its buckets get 503 until a majority of its voters is back; nothing is lost. `esker admin status` names the group and its buckets."
+              description: "Most voters of a Raft group are down or cut off. Requests for its buckets get 503; nothing is lost. Bring them back. `esker admin groups` names them."
       - eval_time: 3m
         alertname: EskerGroupUnavailable
         exp_alerts: []
@@ -120,7 +120,7 @@ tests:
           - exp_labels: {job: esker, severity: critical}
             exp_annotations:
               summary: "Raft groups of esker don't answer: 1"
-              description: "Requests for its buckets get 503 until a majority of its voters is back; nothing is lost. `esker admin status` names the group and its buckets."
+              description: "Most voters of a Raft group are down or cut off. Requests for its buckets get 503; nothing is lost. Bring them back. `esker admin groups` names them."
   - name: "EskerGroupUnavailable: a gateway that does not hear group 0 has other alerts"
     interval: 15s
     input_series:
@@ -170,7 +170,7 @@ tests:
           - exp_labels: {job: esker, severity: critical}
             exp_annotations:
               summary: "7 placement groups of esker take no data"
-              description: "For these, no majority of the storage nodes answers with a disk that takes data: writes of objects that belong there fail."
+              description: "For some placement groups, no majority of the storage nodes answers and takes data. Writes of objects that belong there fail. Bring back nodes and disks, or make room."
       - eval_time: 3m
         alertname: EskerWritesUnavailable
         exp_alerts: []
@@ -249,7 +249,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "12 placement groups of esker lack a replica"
-              description: "A disk failed or a node was lost or removed, and what it held is not rebuilt. If no other node can take its place, replace the disk or add a node."
+              description: "A disk failed or a node was lost or removed, and its data is not rebuilt yet. Wait while the number falls. Otherwise replace the disk, or add a node."
       - eval_time: 22m
         alertname: EskerUnderReplicated
         exp_alerts: []
@@ -267,7 +267,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "One machine has a majority of the voters or replicas of esker"
-              description: "Its failure would stop the service. `esker admin status` names it. Move nodes to other machines, or correct their --host."
+              description: "One machine has most of the voters, or most replicas of some data. Its failure would stop the service. Move nodes to other machines, or correct their --host. `esker admin status` names the machine."
       - eval_time: 22m
         alertname: EskerHostHasMajority
         exp_alerts: []
@@ -345,11 +345,11 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: critical}
             exp_annotations:
               summary: "a:9001 found data without a readable replica"
-              description: "Every replica that answers is damaged or missing. Bring back the nodes that are down before anything else; their replicas may be the last ones. esker accept-loss lists the versions."
+              description: "Some data has neither an intact replica nor enough shards on the nodes that answer. Reads of it fail. First bring back the nodes and disks that are down, and wipe none: they may have the last copies. `esker accept-loss` lists the versions."
           - exp_labels: {job: esker, instance: "c:9001", severity: critical}
             exp_annotations:
               summary: "c:9001 found data without a readable replica"
-              description: "Every replica that answers is damaged or missing. Bring back the nodes that are down before anything else; their replicas may be the last ones. esker accept-loss lists the versions."
+              description: "Some data has neither an intact replica nor enough shards on the nodes that answer. Reads of it fail. First bring back the nodes and disks that are down, and wipe none: they may have the last copies. `esker accept-loss` lists the versions."
       - eval_time: 70m
         alertname: EskerDataUnreadable
         exp_alerts: []
@@ -365,7 +365,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: critical}
             exp_annotations:
               summary: "The index of a:9001 is corrupt"
-              description: "Check its disk. A node of a cluster rebuilds its index from the others; a lone node needs esker recover."
+              description: "A node's index has a corrupt block. Requests that need it fail. Check its disk. A node of a cluster rebuilds its index from the others; a lone node needs `esker recover`."
       - eval_time: 8m
         alertname: EskerIndexCorrupt
         exp_alerts: []
@@ -409,7 +409,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", disk: /srv/2, severity: critical}
             exp_annotations:
               summary: "The disk /srv/2 of a:9001 failed"
-              description: "A write could not be made durable, or the disk could not be used when the node started. It takes no data; what it has moves to other disks or nodes. Repair or replace it, then run `esker admin disk replace` if it is a --disk, or else start the node again."
+              description: "A disk returned errors, hung, or is not mounted. It takes no data, and other disks take over if there are enough. Repair or replace it. Then run `esker admin disk replace` if it is a --disk, or else start the node again."
   - name: "EskerDiskFailed: a --disk is empty from the start, and is then replaced"
     interval: 15s
     input_series:
@@ -422,7 +422,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", disk: /mnt/d2, severity: critical}
             exp_annotations:
               summary: "The disk /mnt/d2 of a:9001 failed"
-              description: "A write could not be made durable, or the disk could not be used when the node started. It takes no data; what it has moves to other disks or nodes. Repair or replace it, then run `esker admin disk replace` if it is a --disk, or else start the node again."
+              description: "A disk returned errors, hung, or is not mounted. It takes no data, and other disks take over if there are enough. Repair or replace it. Then run `esker admin disk replace` if it is a --disk, or else start the node again."
       - eval_time: 30s
         alertname: EskerDiskFailed
         exp_alerts: []
@@ -464,7 +464,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: critical}
             exp_annotations:
               summary: "a:9001 refuses data because its disks are full"
-              description: "Reads and deletes go on. Writes go on too as long as a majority of each blob's nodes has space."
+              description: "A node refuses data for lack of space. Reads and deletions work, and so do writes while a majority of an object's nodes has room. Add space, a disk or a node, or delete data. In a versioned bucket, only deleting versions frees space."
       - eval_time: 7m
         alertname: EskerDiskFull
         exp_alerts: []
@@ -482,7 +482,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: critical}
             exp_annotations:
               summary: "a:9001 refuses data because its disks are full"
-              description: "Reads and deletes go on. Writes go on too as long as a majority of each blob's nodes has space."
+              description: "A node refuses data for lack of space. Reads and deletions work, and so do writes while a majority of an object's nodes has room. Add space, a disk or a node, or delete data. In a versioned bucket, only deleting versions frees space."
       - eval_time: 7m
         alertname: EskerDiskFull
         exp_alerts: []
@@ -522,7 +522,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "esker will be full within 20 days"
-              description: "That is at its mean growth of the last week. Add disks or delete data; `esker admin status` has the figures."
+              description: "At the mean growth of the last week, the data disks or an index disk will be full within 30 days. Add disks, or delete data. `esker admin status` has the figures."
   - name: "EskerRebuildRoomShort: the room gets short after an hour"
     interval: 1m
     input_series:
@@ -538,7 +538,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "esker is running out of room for rebuilds"
-              description: "Data that loses a disk or a machine would stay without its full redundancy, now or with 10 % more data. Add disks or delete data."
+              description: "Data that loses a disk or a machine would stay without its full redundancy, now or with 10 % more data. Add disks, or delete data."
   - name: "EskerIndexDiskNearlyFull: a disk passes the threshold"
     interval: 1m
     input_series:
@@ -553,7 +553,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: warning}
             exp_annotations:
               summary: "An index disk of a:9001 is 90% full"
-              description: "All uploads need room in the index. Enlarge or replace the disk, or delete small objects and old versions."
+              description: "Less than 15 % of an index disk is free, and all uploads need room in the index. Enlarge or replace the disk, or delete small objects and old versions."
   - name: "EskerJournalsPileUp: one node's journals stay for good, and another's for ten minutes"
     interval: 15s
     input_series:
@@ -632,7 +632,7 @@ tests:
           - exp_labels: {job: esker, group: "1", severity: warning}
             exp_annotations:
               summary: "Raft group 1 of esker is 75% busy"
-              description: "One thread applies its changes, so it can't take many more a second. Unless its leader's disk is slow, spread the load over buckets in several groups: see `esker admin groups`."
+              description: "One thread applies a Raft group's changes, and it can't take many more a second. Check the leader's disk. If that keeps up, spread the load over buckets in several groups: see `esker admin groups`."
       - eval_time: 18m
         alertname: EskerApplyBusy
         exp_alerts: []
@@ -688,7 +688,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "A metadata node of esker has lost log entries"
-              description: "It had acknowledged them, and has no vote until it has them again. Check its disk: one that loses synced data loses objects, too. `esker admin status` names the node."
+              description: "A metadata node lost log entries that it had acknowledged. It has no vote until it has them again. Check its disk: one that loses synced data loses objects, too. `esker admin status` names the node."
       - eval_time: 4m
         alertname: EskerReplicaIncomplete
         exp_alerts: []
@@ -707,7 +707,7 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: warning}
             exp_annotations:
               summary: "The clock of a:9001 is wrong"
-              description: "It is more than 5 s off the clocks of the majority, or the store's time has jumped. Look at its time synchronisation. If the clock is right, confirm it with --confirm-time. Confirming a wrong clock deletes data for good."
+              description: "A clock is off, or the store's time has jumped. Locks, expiry and sessions may not end when they should. Check the time synchronisation. If the clock is right, confirm it with --confirm-time. Confirming a wrong clock deletes data for good."
       - eval_time: 20m
         alertname: EskerClockWrong
         exp_alerts: []
@@ -760,7 +760,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "7 stripes of esker lack a shard"
-              description: "A node is down, or its shards are not rebuilt yet. If no other node can take them, replace it or add one. `esker admin erasure status` names it."
+              description: "A node with shards is down, or they are not rebuilt yet. The data is still readable. Wait while the number falls. Otherwise start or replace the node that `esker admin erasure status` names, or add one."
       - eval_time: 70m
         alertname: EskerShardsMissing
         exp_alerts: []
@@ -779,7 +779,7 @@ tests:
           - exp_labels: {job: esker, severity: critical}
             exp_annotations:
               summary: "7 stripes of esker have no spare shard"
-              description: "One more failure makes them unreadable. Bring back or replace the nodes that are down, and restart no others."
+              description: "One more failure would make some erasure-coded data unreadable. Bring back or replace the nodes that are down, and restart no others."
       - eval_time: 60m
         alertname: EskerNoSpareShard
         exp_alerts: []
@@ -814,7 +814,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "The replicas of 7 blobs of esker differ"
-              description: "No majority has the same bytes, so they are not coded. The log names them. Check the nodes' memory, and compare the objects with a backup."
+              description: "No majority of a blob's replicas has the same bytes, so it is not erasure-coded. The log names the blob. Test the nodes' memory, and compare the objects with a backup."
       - eval_time: 70m
         alertname: EskerReplicasDisagree
         exp_alerts: []
@@ -874,7 +874,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "Deliveries of events of esker are failing: 2"
-              description: "Their events wait, and are retried. `esker target list` shows the errors. Repair the target, or drop an event that it refuses with `esker target skip`."
+              description: "A target is unreachable, or refuses what it is sent. Changes wait and are retried for up to 7 days. `esker target list` shows the errors. Repair the target, or drop what it refuses with `esker target skip`."
       - eval_time: 45m
         alertname: EskerDeliveryFailing
         exp_alerts: []
@@ -893,7 +893,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "Deliveries of events of esker are paused: 3"
-              description: "Their events wait, and are lost after 7 days. Find them with `esker job list`, and continue them with `esker job resume`."
+              description: "Somebody paused a delivery, or the store was restored. Its changes wait, and expire after 7 days. Find it with `esker job list`, and continue it with `esker job resume`."
       - eval_time: 105m
         alertname: EskerDeliveryPaused
         exp_alerts: []
@@ -911,7 +911,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "Objects of esker could not be replicated"
-              description: "They are not retried. `esker job show` and the log name them. Remove the cause, and put the bucket's replication configuration again."
+              description: "Some objects could not be replicated, and are not retried. `esker job show` and the log name them. Remove the cause, and put the bucket's replication configuration again."
       - eval_time: 80m
         alertname: EskerReplicationIncomplete
         exp_alerts: []
@@ -950,7 +950,7 @@ tests:
           - exp_labels: {job: esker, severity: warning, state: failing}
             exp_annotations:
               summary: "Schedules of snapshots of esker are failing: 2"
-              description: "They take no snapshots. `esker snapshot list BUCKET` shows paused ones, which resume when they are set again. The leader's log names failing ones: the bucket has 1,000 snapshots, or the name is taken."
+              description: "A schedule takes no snapshots. A restore, a repair or its author's removal has paused it, or the bucket has 1,000 snapshots, or the name is taken. `esker snapshot list BUCKET` shows it. Set a paused one again with `esker snapshot schedule`; otherwise drop snapshots."
       - eval_time: 45m
         alertname: EskerSnapshotsMissed
         exp_alerts: []
@@ -969,7 +969,7 @@ tests:
           - exp_labels: {job: esker, severity: warning, state: failing}
             exp_annotations:
               summary: "Mirrors of esker are failing: 1"
-              description: "They take no changes of their sources. `esker mirror status` shows the errors. Continue a paused one with `esker job resume mirror:BUCKET`. After 7 days its source gives up on it."
+              description: "A mirror is failing or paused, and takes no changes from its source. After 7 days the source gives up on it. `esker mirror status` shows the errors. Continue a paused one with `esker job resume mirror:BUCKET`."
   - name: "EskerTwoPrimaries: a forced promotion, whose warning is then dismissed"
     interval: 1m
     input_series:
@@ -999,4 +999,59 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "A mirror of esker is 120 seconds behind its source"
-              description: "Losing the source now would lose that much. `esker mirror status` names the mirror. Check its link, its --rate and both clocks."
+              description: "A mirror is behind its source. Losing the source now would lose the difference. `esker mirror status` names the mirror. Check its link, its --rate and both clocks."
+  - name: "EskerProblem: a problem without an alert of its own outlasts a change of leader"
+    interval: 1m
+    input_series:
+      - {series: 'esker_cluster_findings{job="esker", instance="a:9001", kind="disk_missing", severity="problem"}', values: "1x9 0x30"}
+      - {series: 'esker_cluster_findings{job="esker", instance="b:9001", kind="disk_missing", severity="problem"}', values: "0x9 1x14 0x15"}
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: EskerProblem
+        exp_alerts: []
+      - eval_time: 16m
+        alertname: EskerProblem
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning, kind: disk_missing}
+            exp_annotations:
+              summary: "The status of esker reports disk_missing"
+              description: "A server was started without one of its disks, whose data is unavailable there. Restart the server with that disk, or give it up with `esker admin disk drain`."
+      - eval_time: 30m
+        alertname: EskerProblem
+        exp_alerts: []
+  - name: "EskerProblem: unreadable data is reported once its own alert has ended"
+    interval: 1m
+    input_series:
+      - {series: 'esker_cluster_findings{job="esker", instance="a:9001", kind="data_unreadable", severity="problem"}', values: "1x100"}
+      - {series: 'esker_cluster_unreadable_blobs_total{job="esker", instance="a:9001"}', values: "0 1x99"}
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: EskerProblem
+        exp_alerts: []
+      - eval_time: 90m
+        alertname: EskerProblem
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning, kind: data_unreadable}
+            exp_annotations:
+              summary: "The status of esker reports data_unreadable"
+              description: "Some data has neither an intact replica nor enough shards on the nodes that answer. Reads of it fail. First bring back the nodes and disks that are down, and wipe none: they may have the last copies. `esker accept-loss` lists the versions."
+  - name: "EskerWarning: of two warnings, the one that has its own alert is not reported twice"
+    interval: 1m
+    input_series:
+      - {series: 'esker_cluster_findings{job="esker", instance="a:9001", kind="lifecycle_paused", severity="warning"}', values: "1x70 0x10"}
+      - {series: 'esker_cluster_findings{job="esker", instance="a:9001", kind="replication_failing", severity="warning"}', values: "1x80"}
+      - {series: 'esker_delivery_jobs{job="esker", instance="a:9001", state="failing"}', values: "1x80"}
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: EskerWarning
+        exp_alerts: []
+      - eval_time: 65m
+        alertname: EskerWarning
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning, kind: lifecycle_paused}
+            exp_annotations:
+              summary: "The status of esker reports lifecycle_paused"
+              description: "A restore has paused lifecycle rules, so that they don't delete what you restored. Nothing expires meanwhile. Once you have what you need, run `esker job resume lifecycle`."
+      - eval_time: 75m
+        alertname: EskerWarning
+        exp_alerts: []

@@ -66,7 +66,10 @@ pub(crate) const OF_DELIVERIES: &[&str] = &[
 pub(crate) const OF_GROWTH: &[&str] = &["EskerStoreFillsUp"];
 
 /// Full data disks beside index disks (`forecast.rs`).
-pub(crate) const OF_ROOM: &[&str] = &["EskerRebuildRoomShort", "EskerIndexDiskNearlyFull"];
+pub(crate) const OF_ROOM: &[&str] = &["EskerRebuildRoomShort", "EskerIndexDiskNearlyFull", "EskerProblem"];
+
+/// Paused coding, which has no alert of its own (`findings.rs`).
+pub(crate) const OF_FINDINGS: &[&str] = &["EskerWarning"];
 
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];
@@ -82,6 +85,7 @@ fn each_alert_fires_in_a_test_that_causes_it() {
         OF_DELIVERIES,
         OF_GROWTH,
         OF_ROOM,
+        OF_FINDINGS,
         PREVENTED,
     ]
     .concat();

@@ -39,6 +39,9 @@ async fn full_data_disks_and_a_nearly_full_index_disk_are_reported() {
     }
     await_gauge(&watched, "esker_cluster_rebuild_room_short > 0");
     watched.await_alert("EskerRebuildRoomShort");
+    // No upload has been refused, so `EskerDiskFull` does not cover it.
+    await_gauge(&watched, "esker_cluster_findings{kind=\"disk_full\"} > 0");
+    watched.await_alert_with("EskerProblem", |labels| labels["kind"] == "disk_full");
     index_disks[0].fill(55 << 20);
     await_gauge(&watched, "esker_metadata_disk_used_ratio > 0.85");
     watched.await_alert_of("EskerIndexDiskNearlyFull", 0);

@@ -12,6 +12,7 @@ mod dashboard;
 mod deliveries;
 mod disks;
 mod feeds;
+mod findings;
 mod forecast;
 mod forgetting;
 mod groups;

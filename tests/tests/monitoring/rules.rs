@@ -19,7 +19,8 @@ pub(crate) fn alerts() -> BTreeSet<String> {
 fn promtool_accepts_the_rules_and_the_example() {
     let checked =
         promtool(&deployed(), &["check", "rules", "--lint=all", "--lint-fatal", "alerts.yml"]).success();
-    assert!(checked.contains("SUCCESS: 46 rules found"), "{checked}");
+    let count = read("alerts.yml").matches("- alert: ").count();
+    assert!(checked.contains(&format!("SUCCESS: {count} rules found")), "{checked}");
     promtool(&deployed(), &["check", "config", "prometheus.yml"]).success();
 }
 
@@ -27,7 +28,7 @@ fn promtool_accepts_the_rules_and_the_example() {
 fn every_alert_fires_when_it_should_and_not_when_it_should_not() {
     promtool(&deployed(), &["test", "rules", "alerts_test.yml"]).success();
     let alerts = alerts();
-    assert_eq!(alerts.len(), 46);
+    assert_eq!(alerts.len(), 48);
     // For each alert, whether a test expects it to fire, and whether one expects it not to.
     let mut tested: BTreeMap<&str, (bool, bool)> = BTreeMap::new();
     let text = read("alerts_test.yml");

@@ -14,9 +14,15 @@ use std::time::Duration;
 /// How long an alert may take to fire, on a machine that has other things to do.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Alerts about the machine on which the test runs: its disk, and how busy it is.
-const OF_THE_MACHINE: [&str; 5] =
-    ["EskerDiskNearlyFull", "EskerDiskFillsUp", "EskerDiskSlow", "EskerCommitsSlow", "EskerElections"];
+/// Alerts about the machine on which the test runs: its disk, which all nodes share, and how busy it is.
+const OF_THE_MACHINE: [&str; 6] = [
+    "EskerDiskNearlyFull",
+    "EskerDiskFillsUp",
+    "EskerDiskSlow",
+    "EskerCommitsSlow",
+    "EskerElections",
+    "EskerWarning",
+];
 
 /// The rules, but for their patience: what is to last for minutes is to last for a second.
 fn impatient() -> String {
@@ -70,7 +76,11 @@ impl Watched {
             [ref sum] if sum.value == 3.0 => Ok(()),
             ref other => Err(format!("{other:?}")),
         });
-        watched.await_that("nothing to tell", nothing_to_tell);
+        watched.await_that("nothing to tell", |prometheus| {
+            // The gauge of findings may still show the cluster's start.
+            watched.cluster.admin(0, &["status"]);
+            nothing_to_tell(prometheus)
+        });
         watched
     }
 
@@ -93,8 +103,9 @@ impl Watched {
         self.await_alert_with(name, |labels| labels["instance"] == console);
     }
 
+    /// Awaits that an alert fires with such labels.
     #[track_caller]
-    fn await_alert_with(&self, name: &str, is_it: impl Fn(&Value) -> bool) -> Value {
+    pub(crate) fn await_alert_with(&self, name: &str, is_it: impl Fn(&Value) -> bool) -> Value {
         let labels = self.await_that(name, |prometheus| {
             let firing = prometheus.firing()?;
             let found = firing.iter().find(|labels| labels["alertname"] == name && is_it(labels)).cloned();
