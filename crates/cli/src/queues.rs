@@ -8,9 +8,9 @@ use crate::snapshots::{period, seconds};
 use crate::terminal::{confirm_change, note};
 use clap::{Args, Subcommand};
 use esker_client::Client;
+use esker_client::sqs::{Queue, QueueSettings, queue_name};
 use esker_s3::notification::TargetArn;
-use serde::Serialize;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 pub(crate) const HELP: &str = "\
 A queue holds the events of buckets until a consumer, written for Amazon SQS, has handled them.
@@ -19,10 +19,6 @@ Examples:
   esker queue add thumbnails --keep 1w
   esker bucket notification add photos thumbnails --suffix .jpg
   esker queue show thumbnails";
-
-const RETENTION: &str = "MessageRetentionPeriod";
-const VISIBILITY: &str = "VisibilityTimeout";
-const WAIT: &str = "ReceiveMessageWaitTimeSeconds";
 
 #[derive(Subcommand)]
 pub(crate) enum QueueCommand {
@@ -68,19 +64,6 @@ pub(crate) struct Deletion {
     yes: bool,
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Queue {
-    name: String,
-    arn: String,
-    messages: u32,
-    messages_in_flight: u32,
-    keep_seconds: u32,
-    visibility_timeout_seconds: u32,
-    receive_wait_seconds: u32,
-    policy: Option<Value>,
-}
-
 /// What stands for the `QueueUrl` of a queue with this name or ARN.
 fn address(text: &str) -> Result<String, String> {
     if !text.starts_with("arn:") {
@@ -99,11 +82,12 @@ fn seconds_or_zero(text: &str) -> Result<u32, String> {
 }
 
 impl Settings {
-    fn attributes(&self) -> Map<String, Value> {
-        let all = [(RETENTION, self.keep), (VISIBILITY, self.visibility_timeout), (WAIT, self.receive_wait)];
-        all.into_iter()
-            .filter_map(|(name, value)| Some((name.to_owned(), Value::String(value?.to_string()))))
-            .collect()
+    fn values(&self) -> QueueSettings {
+        QueueSettings {
+            keep_seconds: self.keep,
+            visibility_timeout_seconds: self.visibility_timeout,
+            receive_wait_seconds: self.receive_wait,
+        }
     }
 }
 
@@ -113,69 +97,55 @@ pub(crate) async fn run(cx: &Context, command: QueueCommand) -> Result<Report, E
     match command {
         QueueCommand::Add(given) => {
             let name = &given.name;
-            let input = json!({ "QueueName": name, "Attributes": given.attributes() });
-            let added = client.sqs("CreateQueue", &input).await.map_err(|error| match error.is("QueueNameExists") {
+            let added = client.add_queue(name, given.values()).await;
+            let url = added.map_err(|error| match error.is("QueueNameExists") {
                 true => Error::from(error).with_hint("esker queue set changes an existing queue".to_owned()),
                 false => error.into(),
             })?;
-            let url = added["QueueUrl"].as_str().ok_or_else(|| Error::unreadable(&added.to_string()))?;
             let text = format!(
                 "{url}\n\nSend a bucket's events to it:\n  esker bucket notification add BUCKET {name}\n"
             );
             Ok(Report::new(text, &json!({ "name": name, "url": url })))
         }
         QueueCommand::List => list(client).await,
-        QueueCommand::Show { name } => Ok(show(&read(client, &name).await?)),
+        QueueCommand::Show { name } => Ok(show(&of_queue(&name, client.queue(&name).await)?)),
         QueueCommand::Set(given) => {
-            let (name, attributes) = (&given.name, given.attributes());
-            if attributes.is_empty() {
+            let (name, settings) = (&given.name, given.values());
+            if settings == QueueSettings::default() {
                 return Err(Error::Usage("give --keep, --visibility-timeout or --receive-wait".to_owned()));
             }
-            call(client, "SetQueueAttributes", name, json!({ "Attributes": attributes })).await?;
+            of_queue(name, client.set_queue(name, settings).await)?;
             Ok(Report::new(format!("{name} is changed\n"), &json!({ "name": name, "changed": true })))
         }
-        QueueCommand::Purge(given) => delete(client, &given, "PurgeQueue", "purged").await,
-        QueueCommand::Remove(given) => delete(client, &given, "DeleteQueue", "removed").await.inspect(|_| {
-            note("esker: note: any rules that name it stay, and their events wait; see esker bucket notification list BUCKET");
-        }),
+        QueueCommand::Purge(given) => delete(client, &given, client.purge_queue(&given.name), "purged").await,
+        QueueCommand::Remove(given) => {
+            let report = delete(client, &given, client.remove_queue(&given.name), "removed").await?;
+            note(
+                "esker: note: any rules that name it stay, and their events wait; see esker bucket notification list BUCKET",
+            );
+            Ok(report)
+        }
     }
 }
 
-async fn call(client: &Client, action: &str, name: &str, mut input: Value) -> Result<Value, Error> {
-    input["QueueUrl"] = name.into();
-    client.sqs(action, &input).await.map_err(|error| match error.is("QueueDoesNotExist") {
+/// Names the queue in the error if it does not exist.
+fn of_queue<T>(name: &str, result: Result<T, esker_client::Error>) -> Result<T, Error> {
+    result.map_err(|error| match error.is("QueueDoesNotExist") {
         true => Error::Failed(format!("there is no queue {name}; see esker queue list")),
         false => error.into(),
     })
 }
 
 async fn list(client: &Client) -> Result<Report, Error> {
-    // One page holds as many as an account can have.
-    let page = client.sqs("ListQueues", &json!({})).await?;
+    let urls = client.queue_urls().await?;
     let (mut rows, mut queues) = (table(&["QUEUE", "URL"]), Vec::new());
-    for url in page["QueueUrls"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-        let name = url.rsplit('/').next().unwrap_or(url);
-        rows.add_row([name, url]);
+    for url in &urls {
+        let name = queue_name(url);
+        rows.add_row([name, url.as_str()]);
         queues.push(json!({ "name": name, "url": url }));
     }
     let text = if queues.is_empty() { "no queues".to_owned() } else { rows.trim_fmt() };
     Ok(Report::new(text + "\n", &json!({ "queues": queues })))
-}
-
-async fn read(client: &Client, name: &str) -> Result<Queue, Error> {
-    let reply = call(client, "GetQueueAttributes", name, json!({ "AttributeNames": ["All"] })).await?;
-    let text = |name: &str| reply["Attributes"][name].as_str().unwrap_or_default();
-    let number = |name: &str| text(name).parse::<u32>().map_err(|_| Error::unreadable(&reply.to_string()));
-    Ok(Queue {
-        name: name.rsplit('/').next().unwrap_or(name).to_owned(),
-        arn: text("QueueArn").to_owned(),
-        messages: number("ApproximateNumberOfMessages")?,
-        messages_in_flight: number("ApproximateNumberOfMessagesNotVisible")?,
-        keep_seconds: number(RETENTION)?,
-        visibility_timeout_seconds: number(VISIBILITY)?,
-        receive_wait_seconds: number(WAIT)?,
-        policy: serde_json::from_str(text("Policy")).ok(),
-    })
 }
 
 fn show(queue: &Queue) -> Report {
@@ -191,19 +161,16 @@ fn show(queue: &Queue) -> Report {
     Report::new(fields(&queue.name, &lines), queue)
 }
 
+/// Awaits `deletion` only once it is confirmed.
 async fn delete(
     client: &Client,
     Deletion { name, yes }: &Deletion,
-    action: &str,
+    deletion: impl Future<Output = Result<(), esker_client::Error>>,
     outcome: &str,
 ) -> Result<Report, Error> {
     if !yes {
-        let messages = match read(client, name).await {
-            Ok(queue) => counted(
-                u64::from(queue.messages) + u64::from(queue.messages_in_flight),
-                "message",
-                "messages",
-            ),
+        let messages = match of_queue(name, client.queue(name).await) {
+            Ok(queue) => counted(queue.all_messages(), "message", "messages"),
             Err(error) if error.is("AccessDenied") => "all messages".to_owned(),
             Err(error) => return Err(error),
         };
@@ -212,6 +179,6 @@ async fn delete(
             "Continue?",
         )?;
     }
-    call(client, action, name, json!({})).await?;
+    of_queue(name, deletion.await)?;
     Ok(Report::new(format!("{name} is {outcome}\n"), &json!({ "name": name, outcome: true })))
 }

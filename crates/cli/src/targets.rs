@@ -8,7 +8,7 @@ use crate::report::Report;
 use crate::terminal::confirm_change;
 use clap::{Args, Subcommand};
 use esker_client::api::targets::{
-    EventFormat, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList, TargetName,
+    EventFormat, MISSING, NewTarget, QUEUE, STORE, Target, TargetList, TargetName,
 };
 use esker_client::{Client, text_file};
 use esker_s3::printable::printable;
@@ -152,11 +152,9 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
             Ok(Report::new(tables(&TargetList { targets: vec![found.clone()] }), &found))
         }
         TargetCommand::Test { target } => {
-            let Target { name, arn, kind, .. } = client.test_target(target.name()).await?;
-            let text = format!(
-                "{name} {}\n",
-                if kind == STORE { "accepts the keys" } else { "confirmed the test event" }
-            );
+            let tested = client.test_target(target.name()).await?;
+            let Target { name, arn, .. } = &tested;
+            let text = format!("{name} {}\n", tested.tested_text());
             Ok(Report::new(text, &json!({ "name": name, "arn": arn, "confirmed": true })))
         }
         TargetCommand::Skip { target, bucket, all, yes } => {
@@ -164,15 +162,7 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
                 confirm_skip(client, &target, &bucket, all).await?;
             }
             let after = client.skip_events(target.name(), &bucket, all).await?;
-            let events = match &after.skipped {
-                Some(Skipped { event, key, version_id }) => {
-                    format!("{event} of {} (version {})", printable(key), printable(version_id))
-                }
-                None if after.kind == STORE && !all => "the failing object".to_owned(),
-                None if after.kind == STORE => "the waiting versions that are not current".to_owned(),
-                None if all => "the waiting events".to_owned(),
-                None => "the failing message".to_owned(),
-            };
+            let events = after.skipped_text(all);
             Ok(Report::new(format!("skipped {events} from {bucket} to {}\n", after.name), &after))
         }
         TargetCommand::Remove { target, with_messages, yes } => {
@@ -180,19 +170,22 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
             let is_removable =
                 |found: &Target| found.kind != MISSING && (found.kind != QUEUE || with_messages);
             // Only the first account's targets lead to sources.
-            let mirrors =
-                if target.account.is_none() { mirrors_of(client, &target.name).await } else { String::new() };
+            let mirrors = if target.account.is_none() {
+                client.stopping_mirrors(&target.name).await
+            } else {
+                String::new()
+            };
             if !yes && let Some(found) = client.target(target.name()).await?.filter(is_removable) {
                 let lost =
                     found.messages.map(|count| format!(" and its {}", counted(count, "message", "messages")));
                 confirm_change(
-                    &(waiting(&found) + &mirrors),
+                    &(found.waiting() + &mirrors),
                     &format!("Remove the target {}{}?", found.name, lost.unwrap_or_default()),
                 )?;
             }
             let removed = client.remove_target(target.name(), with_messages).await?;
             let document = json!({ "name": removed.name, "removed": true, "deliveries": removed.deliveries });
-            Ok(Report::new(format!("{} is removed\n{}{mirrors}", removed.name, waiting(&removed)), &document))
+            Ok(Report::new(format!("{} is removed\n{}{mirrors}", removed.name, removed.waiting()), &document))
         }
     }
 }
@@ -234,33 +227,6 @@ fn next_steps(given: &TargetArgs, Target { name, account, arn, kind, deliveries,
         );
     }
     text
-}
-
-/// What removing a target means for the buckets that send to it.
-fn waiting(target: &Target) -> String {
-    let buckets: Vec<_> = target.deliveries.iter().map(|delivery| delivery.bucket.as_str()).collect();
-    if buckets.is_empty() {
-        return String::new();
-    }
-    format!(
-        "{} to it: {}.\nThe events wait until a target of this name is added again, for at most 7 days.\n",
-        counted(buckets.len() as u64, "bucket still sends", "buckets still send"),
-        buckets.join(", ")
-    )
-}
-
-/// What it means for the mirrors that read from it, as far as the user may see them.
-async fn mirrors_of(client: &Client, target: &str) -> String {
-    let (all, prefix) = (client.mirrors().await.unwrap_or_default().mirrors, format!("{target}/"));
-    let reading =
-        all.into_iter().filter(|mirror| mirror.source.as_ref().is_some_and(|it| it.starts_with(&prefix)));
-    let names: Vec<_> = reading.map(|mirror| mirror.bucket).collect();
-    match names.is_empty() {
-        true => String::new(),
-        false => {
-            format!("These mirrors stop until a target of this name is added again: {}.\n", names.join(", "))
-        }
-    }
 }
 
 async fn confirm_skip(client: &Client, target: &TargetArgs, bucket: &str, all: bool) -> Result<(), Error> {

@@ -7,15 +7,12 @@ use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::terminal::confirm_change;
 use clap::Args;
-use esker_client::api::mirrors::{Mirror, MirrorState};
+use esker_client::api::mirrors::{LAG_SECONDS_MAX, Mirror, Obstacle};
 use esker_client::{Client, Overrides};
 use esker_s3::printable::printable;
 use std::fmt::Write as _;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-
-/// A planned promotion refuses writes until the mirror has caught up, so it does not begin with a mirror that lags longer.
-const LAG_SECONDS_MAX: u64 = 20;
 
 /// What `esker mirror promote` is given.
 #[derive(Args)]
@@ -80,12 +77,7 @@ pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error
         }
     };
     for setting in &promoted.source_settings {
-        let fate = match (setting.name.as_str(), given.with_settings) {
-            ("policy", _) => "not applied, since accounts differ between clusters",
-            ("lifecycle rules", true) => "applied, and paused until esker lifecycle resume",
-            (_, true) => "applied",
-            (_, false) => "not applied",
-        };
+        let fate = setting.fate(given.with_settings);
         let _ = writeln!(text, "the source's {}: {fate}", setting.name);
     }
     text.push_str(&denies(&promoted));
@@ -194,22 +186,21 @@ async fn await_backlog(client: &Client, before: &Mirror) -> Result<(), Error> {
 }
 
 fn check_ready(mirror: &Mirror, is_late: bool) -> Result<(), Error> {
-    let is_unknown = mirror.open && mirror.source.is_some() && mirror.lag_seconds.is_none();
-    let why = match (mirror.state, mirror.lag_seconds.unwrap_or_default()) {
-        (MirrorState::Paused, _) => {
+    let why = match mirror.obstacle().or(is_late.then_some(Obstacle::Lag)) {
+        Some(Obstacle::Paused) => {
             format!("is paused; resume it with esker job resume mirror:{}", mirror.bucket)
         }
-        (MirrorState::Failing, _) => {
+        Some(Obstacle::Failing) => {
             format!("fails: {}", printable(mirror.error.as_deref().unwrap_or_default()))
         }
-        (_, lag) if is_late || is_unknown || lag > LAG_SECONDS_MAX => {
+        Some(Obstacle::Lag) => {
             format!(
                 "lags by {} and {}; wait until it has caught up",
                 mirror.lag_seconds.map_or_else(|| "an unknown time".to_owned(), span),
                 counted(mirror.behind, "change", "changes")
             )
         }
-        _ => return Ok(()),
+        None => return Ok(()),
     };
     Err(Error::Failed(format!("nothing was changed, because {} {why}", mirror.bucket)))
 }
@@ -218,6 +209,7 @@ fn check_ready(mirror: &Mirror, is_late: bool) -> Result<(), Error> {
 mod tests {
     use super::*;
     use crate::mirror::status;
+    use esker_client::api::mirrors::MirrorState;
 
     #[test]
     fn an_unknown_lag_and_missing_changes_are_named() {

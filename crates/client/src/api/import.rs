@@ -38,6 +38,12 @@ pub fn is_note(reason: &str) -> bool {
     [DATE_SHIFTED, ADAPTED, STORAGE_CLASS, FOREIGN_ETAG].contains(&reason)
 }
 
+/// Whether a job belongs to the import of this bucket.
+pub fn imports(job: &Job, bucket: &str) -> bool {
+    [COPY, VERIFY, FINISH].contains(&job.kind.as_str())
+        && job.parameters.get("bucket").is_some_and(|name| name == bucket)
+}
+
 /// The body of the request that starts one of these jobs. It has the source's keys, so none of it travels in the URL.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
@@ -124,6 +130,26 @@ impl Client {
                 return Ok(all);
             }
         }
+    }
+
+    /// All unfinished imports, each with its unfinished job or else its newest, if the caller may see one.
+    pub async fn import_states(&self) -> Result<Vec<(UnfinishedImport, Option<Job>)>, Error> {
+        let unfinished = self.unfinished_imports().await?;
+        if unfinished.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut all = self.jobs(None, true, None).await?;
+        while let Some(after) = all.next.take() {
+            let page = self.jobs(None, true, Some(&after)).await?;
+            all.jobs.extend(page.jobs);
+            all.next = page.next;
+        }
+        all.sort();
+        let with_job = |import: UnfinishedImport| {
+            let job = all.jobs.iter().find(|job| imports(job, &import.bucket)).cloned();
+            (import, job)
+        };
+        Ok(unfinished.into_iter().map(with_job).collect())
     }
 
     /// Starts a job of the kind [`COPY`], [`VERIFY`] or [`FINISH`], in place of the bucket's unfinished one.

@@ -18,6 +18,8 @@ pub const VERIFY: &str = "mirror-verify";
 pub const READER_PREFIX: &str = "mirror.";
 /// For how long a mirror keeps removed versions unless it is told otherwise.
 pub const KEEP_DEFAULT: Keep = Keep::Seconds(35 * 24 * 3600);
+/// A planned promotion refuses writes until the mirror has caught up, so it does not begin with a mirror that lags longer.
+pub const LAG_SECONDS_MAX: u64 = 20;
 /// The server calls the other cluster, and a promotion waits for the last changes.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -62,6 +64,30 @@ pub struct Mirror {
     /// Its standing warnings.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<MirrorWarning>,
+}
+
+impl Mirror {
+    /// Why its source should not stop taking writes for it now.
+    pub fn obstacle(&self) -> Option<Obstacle> {
+        let is_unknown = self.open && self.source.is_some() && self.lag_seconds.is_none();
+        match self.state {
+            MirrorState::Paused => Some(Obstacle::Paused),
+            MirrorState::Failing => Some(Obstacle::Failing),
+            _ if is_unknown || self.lag_seconds > Some(LAG_SECONDS_MAX) => Some(Obstacle::Lag),
+            _ => None,
+        }
+    }
+}
+
+/// What keeps a planned promotion from beginning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    /// The mirror is paused.
+    Paused,
+    /// Its last step failed.
+    Failing,
+    /// It is too far behind, or can't tell how far.
+    Lag,
 }
 
 /// A warning that stands until its cause is gone, or an operator dismisses it.
@@ -144,6 +170,18 @@ pub struct SourceSetting {
     pub name: String,
     /// Its document.
     pub text: String,
+}
+
+impl SourceSetting {
+    /// What a promotion does with it.
+    pub fn fate(&self, with_settings: bool) -> &'static str {
+        match (self.name.as_str(), with_settings) {
+            ("policy", _) => "not applied, since accounts differ between clusters",
+            ("lifecycle rules", true) => "applied, and paused until esker lifecycle resume",
+            (_, true) => "applied",
+            (_, false) => "not applied",
+        }
+    }
 }
 
 /// The Deny statements of the policy among a source's settings, each with its `Sid` or else its number.

@@ -26,6 +26,32 @@ pub struct Snapshots {
     pub forked_from: Option<Fork>,
 }
 
+impl Snapshots {
+    /// What it would cost to give a schedule this count and lock, in sentences: the snapshots that it drops, and the
+    /// protection that later ones lose. `period` spells a number of seconds.
+    pub fn weakening(
+        &self,
+        name: &str,
+        count: usize,
+        lock: Option<u32>,
+        period: fn(u32) -> String,
+    ) -> Vec<String> {
+        let mut losses = Vec::new();
+        let taken =
+            self.snapshots.iter().filter(|snapshot| snapshot.schedule.as_deref() == Some(name)).count();
+        if let Some(excess) = taken.checked_sub(count).filter(|excess| *excess > 0) {
+            losses.push(format!("{name} has {taken} snapshots. Keeping {count} drops the oldest {excess}."));
+        }
+        let old = self.schedules.iter().find(|schedule| schedule.name == name);
+        if let Some(old) = old.and_then(|old| old.lock_seconds).filter(|old| lock < Some(*old)) {
+            let new =
+                lock.map_or("not be locked".to_owned(), |lock| format!("be locked for {}", period(lock)));
+            losses.push(format!("{name} locks its snapshots for {}. Later ones would {new}.", period(old)));
+        }
+        losses
+    }
+}
+
 /// A snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

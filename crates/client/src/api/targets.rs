@@ -1,7 +1,9 @@
 //! `/_esker/Targets`: the destinations of bucket notifications (changes 11).
 
 use super::Call;
-use crate::{Client, Error, Request};
+use crate::format::counted;
+use crate::{Client, Error, Fields as _, Request};
+use esker_s3::printable::printable;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -49,6 +51,39 @@ pub struct Target {
     /// In the reply to `skip`, the one change that it dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped: Option<Skipped>,
+}
+
+impl Target {
+    /// What removing it means for the buckets that send to it, in lines; empty if none does.
+    pub fn waiting(&self) -> String {
+        let buckets: Vec<_> = self.deliveries.iter().map(|delivery| delivery.bucket.as_str()).collect();
+        if buckets.is_empty() {
+            return String::new();
+        }
+        format!(
+            "{} to it: {}.\nThe events wait until a target of this name is added again, for at most 7 days.\n",
+            counted(buckets.len() as u64, "bucket still sends", "buckets still send"),
+            buckets.join(", ")
+        )
+    }
+
+    /// In the reply to `skip`, what was dropped. `all` is that of the request.
+    pub fn skipped_text(&self, all: bool) -> String {
+        match &self.skipped {
+            Some(Skipped { event, key, version_id }) => {
+                format!("{event} of {} (version {})", printable(key), printable(version_id))
+            }
+            None if self.kind == STORE && !all => "the failing object".to_owned(),
+            None if self.kind == STORE => "the waiting versions that are not current".to_owned(),
+            None if all => "the waiting events".to_owned(),
+            None => "the failing message".to_owned(),
+        }
+    }
+
+    /// What a successful test shows about it, to follow its name.
+    pub fn tested_text(&self) -> &'static str {
+        if self.kind == STORE { "accepts the keys" } else { "confirmed the test event" }
+    }
 }
 
 /// Whose messages a webhook or a broker gets.
@@ -171,6 +206,29 @@ impl TargetName<'_> {
 impl Client {
     async fn target_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
         self.operator_call(request, "targets").await
+    }
+
+    /// The id of the caller's account, whose targets its rules can name.
+    pub async fn own_account(&self) -> Result<String, Error> {
+        Ok(self.sts("GetCallerIdentity", &[]).await?.field("Account").to_owned())
+    }
+
+    /// What removing a target of the first account means for the mirrors that read from it, as far as the caller may see
+    /// them. It is a line, or empty.
+    pub async fn stopping_mirrors(&self, target: &str) -> String {
+        let (all, prefix) = (self.mirrors().await.unwrap_or_default().mirrors, format!("{target}/"));
+        let reading =
+            all.into_iter().filter(|mirror| mirror.source.as_ref().is_some_and(|it| it.starts_with(&prefix)));
+        let names: Vec<_> = reading.map(|mirror| mirror.bucket).collect();
+        match names.is_empty() {
+            true => String::new(),
+            false => {
+                format!(
+                    "These mirrors stop until a target of this name is added again: {}.\n",
+                    names.join(", ")
+                )
+            }
+        }
     }
 
     /// The targets of all accounts, or of one.
