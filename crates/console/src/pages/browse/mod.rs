@@ -179,10 +179,11 @@ impl<'a> Folder<'a> {
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let mut folder = Folder::of(cx)?;
+    let mut snapshots = None;
     if let Some(name) = folder.snapshot {
-        let snapshots = timeline::snapshots(cx, &folder).await;
-        folder.taken =
-            snapshots.iter().find(|snapshot| snapshot.name == name).map(|snapshot| snapshot.taken.0);
+        let listed = timeline::snapshots(cx, &folder).await;
+        folder.taken = listed.iter().find(|snapshot| snapshot.name == name).map(|snapshot| snapshot.taken.0);
+        snapshots = Some(listed);
     }
     let (listing, versioning, mirror) = futures::join!(
         folder.list(cx),
@@ -220,8 +221,10 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let timeline = match versioning {
         Versioning::Off => Markup::default(),
         _ if !may.to_list(Action::ListBucketVersions, folder.prefix) => Markup::default(),
-        _ if is_small => timeline::show(cx, &folder, timeline::own_changes(cx, &folder).await).await,
-        _ => timeline::show(cx, &folder, None).await,
+        _ if is_small => {
+            timeline::show(cx, &folder, timeline::own_changes(cx, &folder).await, snapshots).await
+        }
+        _ => timeline::show(cx, &folder, None, snapshots).await,
     };
     let title = Some(split_key(folder.prefix.trim_end_matches('/')).1)
         .filter(|name| !name.is_empty())

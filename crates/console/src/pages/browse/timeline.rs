@@ -67,8 +67,14 @@ async fn steps(cx: &Context<'_>, folder: &Folder<'_>, own: Option<&[Change]>) ->
     }
 }
 
-/// Shows the folder's `own` changes, or else the bucket's. It is one line until it is used.
-pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<Change>>) -> Markup {
+/// Shows the folder's `own` changes, or else the bucket's. It is one line until it is used. `listed` are the snapshots, if the
+/// page has read them already.
+pub(super) async fn show(
+    cx: &Context<'_>,
+    folder: &Folder<'_>,
+    own: Option<Vec<Change>>,
+    listed: Option<Vec<Snapshot>>,
+) -> Markup {
     let (from, to) = (cx.params.get("from"), cx.params.get("to"));
     let mut steps = steps(cx, folder, own.as_deref()).await;
     let date = html! {
@@ -115,7 +121,11 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
             }
         };
     }
-    let marks = marks(cx, folder, (at(begins), at(ends))).await;
+    let listed = match listed {
+        Some(listed) => listed,
+        None => snapshots(cx, folder).await,
+    };
+    let marks = marks(folder, listed, (at(begins), at(ends)));
     html! {
         section.card.timeline aria-label="Go back in time" {
             div.controls {
@@ -151,12 +161,17 @@ pub(super) async fn snapshots(cx: &Context<'_>, folder: &Folder<'_>) -> Vec<Snap
     listed.unwrap_or_default().snapshots
 }
 
-/// A mark at the time of each snapshot within the period, and links to the newest.
-async fn marks(cx: &Context<'_>, folder: &Folder<'_>, (begins, ends): (Timestamp, Timestamp)) -> Markup {
-    let mut snapshots = snapshots(cx, folder).await;
+/// A mark at the time of each snapshot within the period, and links to the newest. The one that is shown is named above its entries.
+fn marks(
+    folder: &Folder<'_>,
+    mut snapshots: Vec<Snapshot>,
+    (begins, ends): (Timestamp, Timestamp),
+) -> Markup {
     snapshots.retain(|snapshot| {
         (begins.seconds().saturating_sub(1)..=ends.seconds()).contains(&snapshot.taken.0.seconds())
     });
+    let others = snapshots.iter().rev().filter(|snapshot| Some(snapshot.name.as_str()) != folder.snapshot);
+    let named: Vec<&Snapshot> = others.take(SNAPSHOTS_NAMED).collect();
     let place = |time: Timestamp| {
         time.0.saturating_sub(begins.0) as f64 * 99.5 / ends.0.saturating_sub(begins.0).max(1) as f64
     };
@@ -167,9 +182,11 @@ async fn marks(cx: &Context<'_>, folder: &Folder<'_>, (begins, ends): (Timestamp
                     rect x=(format!("{:.1}", place(snapshot.taken.0).min(99.5))) width="0.5" height="1" { title { (snapshot.name) } }
                 }
             }
+        }
+        @if !named.is_empty() {
             p.muted {
-                "Snapshots:"
-                @for (number, snapshot) in snapshots.iter().rev().take(SNAPSHOTS_NAMED).enumerate() {
+                @if folder.snapshot.is_some() { "Other snapshots:" } @else { "Snapshots:" }
+                @for (number, snapshot) in named.iter().enumerate() {
                     @if number > 0 { "," } " " a href=(Url::folder(folder.bucket, folder.prefix).with("at", &snapshot.name)) { (snapshot.name) }
                 }
             }
