@@ -16,7 +16,7 @@ use hyper::{Method, StatusCode};
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
-/// Buckets on a page. Each takes up to six requests.
+/// Buckets on a page. Each takes up to seven requests.
 const PAGE_BUCKETS: usize = 50;
 /// Most pages of names that are read to fill one with buckets that the session can open.
 const NAME_PAGES_MAX: usize = 4;
@@ -32,6 +32,9 @@ struct Row {
     versioning: Versioning,
     /// None: the session can't read it.
     held: Option<HeldByKind>,
+    /// What keeps removed versions, which `held` leaves out, and their bytes.
+    kept: Option<(&'static str, u64)>,
+    is_fork: bool,
 }
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
@@ -40,6 +43,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let is_searchable = !search.is_empty() || places.len() > 1 || next.is_some() || cx.params.has("next");
     let may_create = cx.rights.to_create_buckets();
     let rows = for_each(&places, |(bucket, _)| row(cx, bucket)).await;
+    let mirrors = mirrors(cx).await;
     let is_whole =
         cx.rights.to_list_buckets() && next.is_none() && !cx.params.has("next") && search.is_empty();
     let list = html! {
@@ -48,7 +52,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
                 input id="search" type="search" name="search" value=(search) placeholder="Search by name" aria-label="Search by name";
             }
         }
-        @if !places.is_empty() { (table(&places, &rows)) }
+        @if !places.is_empty() { (table(&places, &rows, &mirrors)) }
         @else if !search.is_empty() && next.is_none() { (view::empty("No match", "No bucket that is open to you has that in its name.")) }
         @else if next.is_some() { (view::empty("None on this page", "These buckets are not open to you.")) }
         @else if cx.params.has("next") { (view::empty("No more buckets", "The others are not open to you.")) }
@@ -152,20 +156,37 @@ async fn usable(cx: &Context<'_>, places: Vec<Place>) -> BTreeSet<Place> {
     is_usable.map(|(place, _)| place).collect()
 }
 
+/// The names of all mirrors, if the session may know them.
+async fn mirrors(cx: &Context<'_>) -> BTreeSet<String> {
+    if !cx.rights.on_cluster(Action::GetStatus) && !cx.rights.on_cluster(Action::ManageMirrors) {
+        return BTreeSet::new();
+    }
+    let listed = cx.store.client.mirrors().await.unwrap_or_default();
+    listed.mirrors.into_iter().map(|mirror| mirror.bucket).collect()
+}
+
 async fn row(cx: &Context<'_>, bucket: &str) -> Row {
     let may = cx.rights.in_bucket(bucket).await;
-    let mut row =
-        Row { traits: cx.store.traits(bucket, &may).await, versioning: Versioning::Unknown, held: None };
+    let traits = cx.store.traits(bucket, &may).await;
+    let mut row = Row { traits, versioning: Versioning::Unknown, held: None, kept: None, is_fork: false };
     if may.on_bucket(Action::GetBucketVersioning) {
         row.versioning = cx.store.versioning(bucket).await;
     }
-    if may.on_bucket(Action::ListBucket) {
-        row.held = cx.store.usage(bucket).await.ok().map(|usage| usage.total);
+    if may.on_bucket(Action::ListBucket)
+        && let Ok(usage) = cx.store.usage(bucket).await
+    {
+        let of_mirrors = usage.mirrors.map(|kept| ("Mirroring keeps", kept.bytes));
+        row.held = Some(usage.total);
+        row.kept = usage.snapshots.map(|kept| ("Snapshots keep", kept.bytes)).or(of_mirrors);
+    }
+    if may.to_list_all(Action::ListBucketVersions, "") {
+        row.is_fork =
+            cx.store.client.snapshots(bucket).await.is_ok_and(|listed| listed.forked_from.is_some());
     }
     row
 }
 
-fn table(places: &[Place], rows: &[Row]) -> Markup {
+fn table(places: &[Place], rows: &[Row], mirrors: &BTreeSet<String>) -> Markup {
     let has_versioning = rows.iter().any(|row| row.versioning != Versioning::Unknown);
     let has_sizes = rows.iter().any(|row| row.held.is_some());
     html! {
@@ -180,12 +201,17 @@ fn table(places: &[Place], rows: &[Row]) -> Markup {
             tbody {
                 @for ((bucket, prefix), row) in places.iter().zip(rows) {
                     tr {
-                        td.name { div.actions {
-                            a.bucket[prefix.is_empty()].folder[!prefix.is_empty()] href=(Url::folder(bucket, prefix)) {
-                                (bucket) @if !prefix.is_empty() { "/" (printable(prefix)) }
+                        td.name {
+                            div.actions {
+                                a.bucket[prefix.is_empty()].folder[!prefix.is_empty()] href=(Url::folder(bucket, prefix)) {
+                                    (bucket) @if !prefix.is_empty() { "/" (printable(prefix)) }
+                                }
+                                @if mirrors.contains(bucket) { (badge(Tone::Plain, "Mirror")) }
+                                @if row.is_fork { (badge(Tone::Plain, "Fork")) }
+                                (badges(row.traits))
                             }
-                            (badges(row.traits))
-                        } }
+                            @if let Some((who, size @ 1..)) = row.kept { small.detail { (who) " " (bytes(size)) " of removed versions" } }
+                        }
                         @if has_versioning { td { (versioning_badge(row.versioning)) } }
                         @if let Some(held) = row.held {
                             td.number.wide { (count(held.current.count)) }
