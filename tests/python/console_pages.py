@@ -156,6 +156,36 @@ def use_mirrors(browser: Browser) -> None:
     browser.sees("Following")
 
 
+def see_connections(browser: Browser) -> None:
+    """The pages about where data goes, with a queue, a replication, a schedule, and the mirror and fork from before."""
+    root, s3 = Store.esker(), client()
+    boto3.client("sqs", endpoint_url=root.url).create_queue(QueueName="thumbnails")
+    arns = {it["name"]: it["arn"] for it in json.loads(root.ok("GET", "/_esker/Targets?action=list").body)["targets"]}
+    events = {"QueueConfigurations": [{"QueueArn": arns["thumbnails"], "Events": ["s3:ObjectCreated:*"]}]}
+    s3.put_bucket_notification_configuration(Bucket="photos", NotificationConfiguration=events)
+    create_versioned(s3, "copies")
+    rule = {"Status": "Enabled", "Prefix": "2026/", "Destination": {"Bucket": "arn:aws:s3:::copies"}}
+    s3.put_bucket_replication(Bucket="photos", ReplicationConfiguration={"Role": arns["main"], "Rules": [rule]})
+    root.ok("POST", "/photos?esker-snapshots&action=schedule&name=daily&every=86400&count=7")
+    for name, page, text in (
+        ("settings-rules", "settings?bucket=photos", "To main/copies"),
+        ("targets", "targets", "From photos to copies"),
+        ("target", "target?name=main&skip=photos", "Skip what photos can’t send?"),
+        ("queues", "queues?change=thumbnails", "Change thumbnails"),
+        ("schedule", "snapshots?bucket=photos&schedule=daily", "Every 1 day, keeps 7"),
+        ("mirror-list", "mirrors", "mirrored"),
+        ("mirror", "mirror?bucket=mirrored", "Planned promotion"),
+        ("no-imports", "imports", "No import is unfinished"),
+        ("buckets-marked", "", "Snapshots keep 5 B of removed versions"),
+    ):
+        follow(browser, page)
+        browser.sees(text)
+        examine(browser, name)
+    rows = [cell.text.split() for cell in browser.find_elements("css selector", "td.name")]
+    marked = {row[0]: row[1] for row in rows if {"Mirror", "Fork"} & set(row)}
+    assert marked == {"forked": "Fork", "mirrored": "Mirror"}, rows
+
+
 def use_trace(browser: Browser) -> None:
     """A refusal appears by itself, and what is being typed stays."""
     follow(browser, "trace")
@@ -262,5 +292,6 @@ if __name__ == "__main__":
         use_trace(chromium)
         lock_out(chromium)
         use_previews(chromium)
+        see_connections(chromium)
         search_buckets(chromium)
     print("ok")

@@ -6,6 +6,8 @@ use crate::security::{self, Session};
 use crate::settings::{PublicUrl, S3Address};
 use crate::store::Store;
 use crate::url::Url;
+use crate::view;
+use esker_access::{Action, EntityKind};
 use esker_gateway::Rights;
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::printable::printable;
@@ -54,6 +56,21 @@ impl Context<'_> {
     /// A form that is a single button.
     pub(crate) fn button(&self, action: &Url, label: &str) -> Markup {
         self.form(action, &html! { button { (label) } })
+    }
+
+    /// A form about one entry of a list. It is a card and no dialog, since a list can have a thousand.
+    pub(crate) fn question(&self, title: &str, back: &Url, action: &Url, fields: &Markup) -> Markup {
+        let cancel = html! { a.button href=(back) { "Cancel" } };
+        view::card(
+            title,
+            cancel,
+            &html! { div.body { (self.form(action, &html! { div.stack { (fields) } })) } },
+        )
+    }
+
+    /// Whether an action of SQS is allowed on the resource `*`. Any resource of the session's account can stand for that.
+    pub(crate) fn may_on_queues(&self, action: Action) -> bool {
+        self.rights.on_entities(action, EntityKind::User)
     }
 }
 
@@ -112,6 +129,20 @@ impl Params {
         self.get(name).map(parse).transpose()
     }
 
+    /// The seconds of a number and its unit, unless the number is empty.
+    pub(crate) fn period(&self, name: &str) -> Result<Option<u32>> {
+        let unit = self.text(&format!("{name}-unit")).parse::<u32>().ok();
+        let parse = |text: &str| {
+            let seconds = text.trim().parse::<u32>().ok().and_then(|number| number.checked_mul(unit?));
+            seconds.ok_or_else(|| {
+                Failure::invalid(format!(
+                    "“{text}” is not a period. Enter a whole number, of up to 100 years."
+                ))
+            })
+        };
+        self.get(name).map(parse).transpose()
+    }
+
     /// The document for the form's tags.
     pub(crate) fn tagging(&self) -> String {
         let tags = self.all("tag").into_iter().zip(self.all("value")).filter(|(name, _)| !name.is_empty());
@@ -144,7 +175,7 @@ impl Params {
         let name = printable(name);
         match self.0.get("confirm") == Some(&*name) {
             true => Ok(()),
-            false => Err(Failure::invalid(format!("Nothing was deleted. Type “{name}” to confirm."))),
+            false => Err(Failure::invalid(format!("Nothing was changed. Type “{name}” to confirm."))),
         }
     }
 }

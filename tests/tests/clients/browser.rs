@@ -48,6 +48,14 @@ fn console_serves_daily_work_by_keyboard_for_root_and_for_a_user_with_one_folder
 }
 
 #[test]
+fn console_sets_up_queues_targets_rules_schedules_and_mirrors_by_keyboard() {
+    let (near, far) = (Server::start(), Server::start());
+    let [console, endpoint, far_console] =
+        [near.console().to_string(), far.endpoint(), far.console().to_string()];
+    assert_passed(python(&near, "console_forms.py", &[&console, &endpoint, &far_console]));
+}
+
+#[test]
 fn console_archives_are_complete_or_visibly_not() {
     passes("console_archives.py", Options::default());
 }

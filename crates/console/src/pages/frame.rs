@@ -14,13 +14,15 @@ use maud::{Markup, Render, html};
 const MOMENT_BYTES_MAX: usize = 64;
 
 /// With any of these there is something to do in a bucket's settings.
-const OF_SETTINGS: [Action; 10] = [
+const OF_SETTINGS: [Action; 12] = [
     Action::PutBucketVersioning,
     Action::GetBucketPolicy,
     Action::PutBucketPolicy,
     Action::GetBucketCORS,
     Action::GetBucketWebsite,
     Action::GetBucketTagging,
+    Action::GetBucketNotification,
+    Action::GetReplicationConfiguration,
     Action::PutBucketObjectLockConfiguration,
     Action::PutEncryptionConfiguration,
     Action::PutBucketQuota,

@@ -8,6 +8,7 @@ use crate::url::Url;
 use crate::view::format::{count, person, time_text};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
+use esker_access::Action;
 use esker_client::api::jobs::{Job, JobStatus};
 use esker_client::api::mirrors::{Mirror, MirrorState};
 use esker_s3::printable::printable;
@@ -86,7 +87,7 @@ fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
             tbody {
                 @for job in jobs.iter().take(PAGE_ENTRIES) {
                     tr {
-                        td.name { (name(job)) (facts(job)) (problems(job)) }
+                        td.name { (name(cx, job)) (facts(job)) (problems(job)) }
                         td { @if Section::of(job) != Section::Upkeep { (state(job)) } }
                         td.row-actions { (buttons(cx, job)) }
                     }
@@ -97,7 +98,7 @@ fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
 }
 
 /// Who started it and how far it is, with the id that commands take.
-fn facts(job: &Job) -> Markup {
+pub(super) fn facts(job: &Job) -> Markup {
     let done = match job.kind.as_str() {
         _ if job.is_delivery() => "delivered",
         "verify" | "import-verify" | "mirror-verify" => "checked",
@@ -126,18 +127,20 @@ fn buttons(cx: &Context<'_>, job: &Job) -> Markup {
     }
 }
 
-/// An undo job has a page of its own, where it can also be reversed.
-fn name(job: &Job) -> Markup {
+/// An undo job has a page of its own, where it can also be reversed. The details of a delivery are with its target.
+fn name(cx: &Context<'_>, job: &Job) -> Markup {
     let undo = job.id.strip_prefix("undo:").and_then(|name| name.split_once(':'));
     let prefix = job.parameters.get("prefix").map_or("", String::as_str);
     let task = job_sentences::task(job);
-    match undo.and_then(|(bucket, number)| Some(jobs::url(bucket, prefix, number.parse().ok()?))) {
+    let url = undo.and_then(|(bucket, number)| Some(jobs::url(bucket, prefix, number.parse().ok()?)));
+    let has_target = job.is_delivery() && cx.rights.on_cluster(Action::ManageTargets);
+    match url.or_else(|| has_target.then(|| Url::page("targets"))) {
         Some(url) => html! { a href=(url) { (printable(&task)) } },
         None => html! { (printable(&task)) },
     }
 }
 
-fn state(job: &Job) -> Markup {
+pub(super) fn state(job: &Job) -> Markup {
     match job.state {
         JobStatus::Running if job.is_failing() => badge(Tone::Bad, "Failing"),
         JobStatus::Running => badge(Tone::Plain, "Running"),
@@ -152,7 +155,7 @@ fn state(job: &Job) -> Markup {
     }
 }
 
-fn problems(job: &Job) -> Markup {
+pub(super) fn problems(job: &Job) -> Markup {
     html! {
         @if let Some(reason) = &job.reason { div.muted { (reason) } }
         @if job.is_scanning() { div.muted { "Still comparing the existing objects." } }

@@ -1,19 +1,34 @@
-//! Mirrors: their card among the jobs, and the notice on a mirror's own pages.
+//! What several pages show of mirrors: their table, their warnings, and the notice above a mirror's objects.
 
+use super::Outcome;
 use crate::context::Context;
+use crate::failure::Result;
 use crate::url::Url;
 use crate::view::format::{bytes, count, time_text};
 use crate::view::{self, Tone, badge};
-use esker_client::api::mirrors::{MIRROR, Mirror, MirrorState};
+use esker_access::Action;
+use esker_client::api::mirrors::{MIRROR, Mirror, MirrorState, MirrorWarning};
+use esker_s3::printable::printable;
 use maud::{Markup, html};
 
+pub(super) fn url(bucket: &str) -> Url {
+    Url::page("mirror").with("bucket", bucket)
+}
+
+/// Their card among the jobs.
 pub(super) fn card(cx: &Context<'_>, mirrors: &[Mirror]) -> Markup {
+    view::card("Mirrors", "", &table(cx, "jobs", mirrors))
+}
+
+/// Its buttons post to `page`.
+pub(super) fn table(cx: &Context<'_>, page: &str, mirrors: &[Mirror]) -> Markup {
+    let may_manage = cx.rights.on_cluster(Action::ManageMirrors);
     let button = |mirror: &Mirror| {
         let (action, label) =
             if mirror.state == MirrorState::Paused { ("resume", "Resume") } else { ("pause", "Pause") };
-        cx.button(&Url::page("jobs").with("id", format!("{MIRROR}:{}", mirror.bucket)).action(action), label)
+        cx.button(&Url::page(page).with("id", format!("{MIRROR}:{}", mirror.bucket)).action(action), label)
     };
-    let table = html! {
+    html! {
         table {
             thead {
                 tr {
@@ -32,16 +47,34 @@ pub(super) fn card(cx: &Context<'_>, mirrors: &[Mirror]) -> Markup {
                         }
                         td.number.wide { (count(mirror.versions)) }
                         td.number.wide { (bytes(mirror.kept.bytes)) }
-                        td { (button(mirror)) }
+                        td.row-actions { a href=(url(&mirror.bucket)) { "Details" } @if may_manage { (button(mirror)) } }
                     }
                 }
             }
         }
-    };
-    view::card("Mirrors", "The command esker mirror adds and promotes them.", &table)
+    }
 }
 
-fn state(mirror: &Mirror) -> Markup {
+/// The buttons dismiss all warnings of a bucket, and post to `page`.
+pub(super) fn warnings(cx: &Context<'_>, page: &Url, warnings: &[MirrorWarning]) -> Markup {
+    let may_dismiss = cx.rights.on_cluster(Action::ManageMirrors);
+    html! {
+        @for warning in warnings {
+            div.notice.warning {
+                p.grow { "Warning: " (printable(&warning.message)) }
+                @if may_dismiss { (cx.button(&page.action("dismiss").with("target", &warning.bucket), "Dismiss")) }
+            }
+        }
+    }
+}
+
+pub(super) async fn dismiss(cx: &Context<'_>) -> Result<Outcome> {
+    let bucket = cx.params.required("target")?;
+    cx.store.client.dismiss_mirror_warnings(bucket).await?;
+    Ok(Outcome::done(&format!("All warnings of {bucket} are dismissed.")))
+}
+
+pub(super) fn state(mirror: &Mirror) -> Markup {
     match mirror.state {
         MirrorState::Filling => badge(Tone::Plain, "Filling"),
         MirrorState::Following => badge(Tone::Good, "Following"),
@@ -60,7 +93,7 @@ pub(super) async fn notice(cx: &Context<'_>, bucket: &str) -> Option<Markup> {
             (state(&mirror)) " This bucket is a read-only mirror of " (source)
             @if let Some(time) = &mirror.as_of { ", as of " (time_text(time)) }
             @else if mirror.open { ", as of an unknown time" }
-            "."
+            ". " a href=(url(bucket)) { "Details" }
         }
     })
 }

@@ -5,6 +5,7 @@ mod bucket_settings;
 mod buckets;
 mod cluster;
 mod compare;
+mod connections;
 mod deletion;
 mod frame;
 mod job_list;
@@ -15,6 +16,7 @@ mod metrics;
 mod mirrors;
 mod object;
 mod restore;
+mod schedules;
 pub(crate) mod sign_in;
 pub(crate) mod single_sign_on;
 mod snapshots;
@@ -110,6 +112,12 @@ async fn show(name: &str, cx: &Context<'_>) -> Result<Page> {
         "user" => users::user(cx).await,
         "group" => users::group(cx).await,
         "policy" => users::policy(cx).await,
+        "targets" => connections::target_list::show(cx).await,
+        "target" => connections::target::show(cx).await,
+        "queues" => connections::queues::show(cx).await,
+        "mirrors" => connections::mirror_list::show(cx).await,
+        "mirror" => connections::mirror::show(cx).await,
+        "imports" => connections::imports::show(cx).await,
         "cluster" => cluster::show(cx).await,
         "trace" => trace::show(cx).await,
         "metrics" => metrics::show(cx).await,
@@ -130,6 +138,11 @@ async fn change(name: &str, cx: &Context<'_>) -> Result<Outcome> {
         "jobs" => job_list::change(cx, action).await,
         "job" => jobs::change(cx, action).await,
         "users" | "user" | "group" | "policy" => users::change(cx, action).await,
+        "targets" if action == "add" => connections::target_list::add(cx).await,
+        "targets" | "target" => connections::target::change(cx, action).await,
+        "queues" => connections::queues::change(cx, action).await,
+        "mirrors" => connections::mirror_list::change(cx, action).await,
+        "mirror" => connections::mirror::change(cx, action).await,
         "cluster" => cluster::change(cx, action).await,
         _ => Err(Failure::unknown_action()),
     }
@@ -140,6 +153,9 @@ fn section<'a>(name: &'a str, cx: &Context<'_>) -> &'a str {
     match name {
         "user" | "group" | "policy" => "users",
         "job" => "jobs",
+        "targets" | "target" | "queues" | "mirrors" | "mirror" | "imports" => {
+            layout::connections(cx).first().map_or(name, |tab| tab.1)
+        }
         _ if cx.params.has("bucket") => "",
         _ => name,
     }

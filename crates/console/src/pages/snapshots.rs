@@ -1,7 +1,7 @@
 //! A bucket's snapshots, schedules and forks.
 
-use super::Outcome;
 use super::frame::Frame;
+use super::{Outcome, schedules};
 use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::url::Url;
@@ -9,12 +9,12 @@ use crate::view::format::{bytes, count, plural, time};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, untitled};
 use esker_access::Action;
-use esker_client::api::snapshots::{FORK, Fork, Schedule, Snapshot, Snapshots, action};
+use esker_client::api::snapshots::{FORK, Fork, Snapshot, Snapshots, action};
 use maud::{Markup, html};
 
 const DAY_SECONDS: u32 = 86_400;
 
-fn url(bucket: &str) -> Url {
+pub(super) fn url(bucket: &str) -> Url {
     Url::page("snapshots").with("bucket", bucket)
 }
 
@@ -43,13 +43,14 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         }
         @if let Some(snapshot) = chosen("drop") { (drop_card(cx, bucket, snapshot).await) }
         @if let Some(snapshot) = chosen("fork") { (fork_card(cx, bucket, snapshot)) }
+        (schedules::editor(cx, &frame, &listed.schedules))
         (view::figures(&[
             ("Snapshots", count(listed.snapshots.len() as u64)),
             ("Removed versions kept", count(listed.kept.count)),
             ("Their size", bytes(listed.kept.bytes)),
         ]))
         (card("Snapshots", take_button, &table(cx, &frame, &listed)))
-        @if !listed.schedules.is_empty() { (card("Schedules", "", &schedules(&listed.schedules))) }
+        (schedules::card(cx, &frame, &listed.schedules))
         @if !listed.forks.is_empty() { (card("Forks", "", &forks(&listed.forks))) }
         (view::dialog("take", "Take a snapshot", &cx.form(&url(bucket).action("take"), &take)))
     };
@@ -60,10 +61,7 @@ fn table(cx: &Context<'_>, Frame { bucket, may, .. }: &Frame<'_>, listed: &Snaps
     let (may_restore, may_fork) = (may.under(Action::PutObject, ""), cx.rights.to_create_buckets());
     let may_drop = may.on_bucket(Action::DropSnapshot);
     if listed.snapshots.is_empty() {
-        let advice = html! {
-            "A snapshot keeps today’s objects, whatever is deleted later. " code { "esker snapshot schedule" } " takes them regularly."
-        };
-        return view::empty("No snapshots", advice);
+        return view::empty("No snapshots", "A snapshot keeps today’s objects, whatever is deleted later.");
     }
     html! {
         table {
@@ -89,35 +87,6 @@ fn table(cx: &Context<'_>, Frame { bucket, may, .. }: &Frame<'_>, listed: &Snaps
     }
 }
 
-fn period(seconds: u32) -> String {
-    let units = [(DAY_SECONDS, "day"), (3_600, "hour"), (60, "minute")];
-    let (size, unit) =
-        units.into_iter().find(|(size, _)| seconds.is_multiple_of(*size)).unwrap_or((1, "second"));
-    plural((seconds / size).into(), unit)
-}
-
-fn schedules(schedules: &[Schedule]) -> Markup {
-    html! {
-        table {
-            thead { tr { th { "Name" } th { "Every" } th.number { "Keeps" } th.wide { "Locks for" } th { "Next" } th.wide { "Set by" } } }
-            tbody {
-                @for schedule in schedules {
-                    tr {
-                        td { (schedule.name) }
-                        td { (period(schedule.every_seconds)) }
-                        td.number { (schedule.count) }
-                        td.wide { (schedule.lock_seconds.map(period).unwrap_or_default()) }
-                        td { @if let Some(next) = schedule.next { (time(next.0)) } @else { (badge(Tone::Warning, "Paused")) } }
-                        td.wide {
-                            @if schedule.author_removed { "A removed user or role" } @else { (schedule.author.as_deref().unwrap_or_default()) }
-                        }
-                    }
-                }
-            }
-        }
-    }
-}
-
 fn forks(forks: &[Fork]) -> Markup {
     html! {
         table {
@@ -134,21 +103,20 @@ fn forks(forks: &[Fork]) -> Markup {
     }
 }
 
-/// A form about one snapshot. It is a card and no dialog, since a bucket can have a thousand.
-fn question(cx: &Context<'_>, title: &str, action: &Url, fields: &Markup) -> Markup {
-    let cancel = html! { a.button href=(url(cx.params.text("bucket"))) { "Cancel" } };
-    card(title, cancel, &html! { div.body { (cx.form(action, &html! { div.stack { (fields) } })) } })
-}
-
 async fn drop_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -> Markup {
     let fields = html! {
         @if let Ok(held) = cx.store.client.measure_snapshot(bucket, name).await {
             p { "This gives up " (plural(held.count, "removed object")) " (" (bytes(held.bytes)) ") that only this snapshot keeps." }
         }
-        (view::field(html! { span { "Type " code { (name) } " to confirm" } }, "confirm"))
+        (view::fields::typed_name(name))
         div { button.primary.danger { "Drop snapshot" } }
     };
-    question(cx, &format!("Drop {name}?"), &url(bucket).action("drop").with("name", name), &fields)
+    cx.question(
+        &format!("Drop {name}?"),
+        &url(bucket),
+        &url(bucket).action("drop").with("name", name),
+        &fields,
+    )
 }
 
 fn fork_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -> Markup {
@@ -158,7 +126,12 @@ fn fork_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -
         label { "Remove it after this many days (optional)" input type="number" name="keep" min="1" max="36500"; }
         div { button.primary { "Create fork" } }
     };
-    question(cx, &format!("Fork {name}"), &url(bucket).action("fork").with("name", name), &fields)
+    cx.question(
+        &format!("Fork {name}"),
+        &url(bucket),
+        &url(bucket).action("fork").with("name", name),
+        &fields,
+    )
 }
 
 /// A field with a number of days, in seconds.
@@ -184,6 +157,11 @@ pub(super) async fn change(cx: &Context<'_>, verb: &str) -> Result<Outcome> {
             cx.params.confirm(name)?;
             cx.store.send(action(bucket, verb).query("name", name)).await?;
             Ok(Outcome::done(&format!("Dropped the snapshot {name}.")))
+        }
+        "schedule" => schedules::set(cx, bucket, name).await,
+        "unschedule" => {
+            cx.store.send(action(bucket, verb).query("name", name)).await?;
+            Ok(Outcome::done(&format!("The schedule {name} is removed. Its snapshots stay.")))
         }
         "fork" => {
             let new = cx.params.required("new")?;

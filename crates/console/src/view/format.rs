@@ -4,6 +4,9 @@ use esker_s3::times::{format_iso8601, parse_iso8601};
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
+/// The units of periods, in seconds.
+pub(crate) const UNITS: [(u32, &str); 4] = [(86_400, "day"), (3_600, "hour"), (60, "minute"), (1, "second")];
+
 pub(crate) fn bytes(bytes: u64) -> String {
     size(bytes as f64)
 }
@@ -59,6 +62,23 @@ pub(crate) fn plural(number: u64, noun: &str) -> String {
     format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
+/// The largest unit in which a period is a whole number.
+pub(crate) fn unit_of(seconds: u32) -> (u32, &'static str) {
+    UNITS.into_iter().find(|(size, _)| seconds >= *size && seconds.is_multiple_of(*size)).unwrap_or(UNITS[3])
+}
+
+/// A period that somebody has set, exactly.
+pub(crate) fn period(seconds: u32) -> String {
+    let (size, unit) = unit_of(seconds);
+    plural((seconds / size).into(), unit)
+}
+
+/// An age, rounded down to its largest unit.
+pub(crate) fn span(seconds: u64) -> String {
+    let (size, unit) = UNITS.into_iter().find(|(size, _)| seconds >= u64::from(*size)).unwrap_or(UNITS[3]);
+    plural(seconds / u64::from(size), unit)
+}
+
 /// The last part of a principal's ARN, which is what people call it.
 pub(crate) fn person(arn: &str) -> &str {
     arn.rsplit([':', '/']).next().unwrap_or_default()
@@ -112,6 +132,12 @@ mod tests {
     fn numbers_are_short() {
         assert_eq!([0, 1023, 1536, (1 << 20) - 1].map(bytes), ["0 B", "1023 B", "1.5 KiB", "1.0 MiB"]);
         assert_eq!([1, 1_002_003].map(|number| plural(number, "key")), ["1 key", "1,002,003 keys"]);
+    }
+
+    #[test]
+    fn a_period_is_exact_and_an_age_is_rounded() {
+        assert_eq!([0, 5_400, 86_400].map(period), ["0 seconds", "90 minutes", "1 day"]);
+        assert_eq!([0, 5_400, 200_000].map(span), ["0 seconds", "1 hour", "2 days"]);
     }
 
     #[test]

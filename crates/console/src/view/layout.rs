@@ -11,16 +11,30 @@ use maud::{DOCTYPE, Markup, html};
 /// The main navigation: the labels and pages that the session can use.
 fn sections(cx: &Context<'_>) -> impl Iterator<Item = (&'static str, &'static str)> {
     let sees_cluster = cx.rights.on_cluster(Action::GetStatus);
+    let connection = connections(cx).first().map(|tab| tab.1);
     let all = [
         ("Buckets", "", true),
         ("Jobs", "jobs", true),
         ("Usage", "usage", cx.rights.to_list_buckets()),
         ("Users", "users", cx.rights.on_entities(Action::ListUsers, EntityKind::User)),
+        ("Connections", connection.unwrap_or_default(), connection.is_some()),
         ("Cluster", "cluster", sees_cluster),
         ("Metrics", "metrics", sees_cluster),
         ("Trace", "trace", cx.rights.on_cluster(Action::TraceRequests)),
     ];
     all.into_iter().filter_map(|(label, name, is_usable)| is_usable.then_some((label, name)))
+}
+
+/// The same for the tabs of the section *Connections*, whose entry leads to the first.
+pub(crate) fn connections(cx: &Context<'_>) -> Vec<(&'static str, &'static str)> {
+    let may = |action| cx.rights.on_cluster(action);
+    let all = [
+        ("Targets", "targets", may(Action::ManageTargets)),
+        ("Queues", "queues", cx.may_on_queues(Action::ListQueues)),
+        ("Mirrors", "mirrors", may(Action::GetStatus) || may(Action::ManageMirrors)),
+        ("Imports", "imports", may(Action::GetStatus) || may(Action::Import)),
+    ];
+    all.into_iter().filter_map(|(label, name, is_usable)| is_usable.then_some((label, name))).collect()
 }
 
 /// What a page shows.

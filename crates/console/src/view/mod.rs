@@ -2,12 +2,12 @@
 
 pub(crate) mod chart;
 pub(crate) mod escapes;
+pub(crate) mod fields;
 pub(crate) mod format;
 pub(crate) mod layout;
 
 use crate::failure::Failure;
 use crate::url::Url;
-use esker_s3::printable::printable;
 use maud::{Markup, Render, html};
 
 /// How a state is coloured. Its text always says the same.
@@ -65,7 +65,7 @@ pub(crate) fn cancel(dialog: &str) -> Markup {
 /// The end of a dialog that destroys something once its name is typed.
 pub(crate) fn confirmation(dialog: &str, name: &str, label: &str) -> Markup {
     html! {
-        (field(html! { span { "Type " code { (printable(name)) } " to confirm" } }, "confirm"))
+        (fields::typed_name(name))
         div.actions { (cancel(dialog)) button.primary.danger { (label) } }
     }
 }

@@ -1,7 +1,10 @@
 //! A bucket's settings, and deleting it. A card is shown to those who may read its setting, and its controls to those who may change it.
 
 pub(super) mod access;
+mod deliveries;
+mod events;
 pub(super) mod protection;
+mod replication;
 pub(super) mod website;
 
 use super::frame::{self, Frame};
@@ -13,10 +16,12 @@ use crate::url::Url;
 use crate::view::format::exact_bytes;
 use crate::view::layout::Page;
 use crate::view::{self, card};
+use deliveries::Deliveries;
 use esker_access::Action;
 use esker_gateway::BucketRights;
 use esker_s3::xml::Element;
 use esker_types::units::parse_bytes;
+use hyper::StatusCode;
 use maud::{Markup, Render, html};
 
 /// What the cards have in common.
@@ -47,11 +52,14 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     }
     let (traits, versioning) = (cx.store.traits(bucket, &frame.may).await, cx.store.versioning(bucket).await);
     let page = Settings { cx, bucket, may: &frame.may, traits, versioning };
+    let deliveries = Deliveries::of(cx, bucket).await;
     let cards = [
         page.versioning(),
         page.lock().await,
         page.public_access().await,
         page.policy().await,
+        page.events(&deliveries).await,
+        page.replication(&deliveries).await,
         page.website().await,
         page.cors().await,
         page.encryption().await,
@@ -62,14 +70,19 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let grant = users::access::dialog(cx, None, bucket).await;
     let content = html! {
         (frame.crumbs("", None)) (frame::titled(bucket, page.traits, grant)) (frame.tabs("Settings"))
+        (page.replication_question())
         div.grid { @for card in cards { (card) } }
     };
     Ok(Page::new(&format!("Settings of {bucket}"), content))
 }
 
 impl Settings<'_> {
+    fn url(&self) -> Url {
+        Url::page("settings").with("bucket", self.bucket)
+    }
+
     fn action(&self, verb: &str) -> Url {
-        Url::page("settings").with("bucket", self.bucket).action(verb)
+        self.url().action(verb)
     }
 
     fn editor(&self, Editor { verb, needs, button, title, submit }: Editor<'_>, fields: &Markup) -> Markup {
@@ -165,6 +178,10 @@ fn setting(title: &str, state: impl Render, text: impl Render, controls: impl Re
     card(title, state, &html! { div.body.stack { p.muted { (text) } div.actions { (controls) } } })
 }
 
+fn no_such_rule() -> Failure {
+    Failure::new(StatusCode::NOT_FOUND, "The bucket no longer has this rule. Reload the page.")
+}
+
 /// None if the field was emptied.
 pub(crate) fn quota_document(params: &Params) -> Result<Option<String>> {
     let quota = params.get("quota").map(|text| parse_bytes(&text.replace(' ', ""))).transpose();
@@ -195,6 +212,10 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
             return Ok(Outcome::Go(Url::page("")));
         }
         "publish" | "unpublish" => return access::change_public(cx, action).await,
+        "add-event" => return events::add(cx, bucket).await,
+        "remove-event" => return events::remove(cx, bucket).await,
+        "add-replication" => return replication::add(cx, bucket).await,
+        "remove-replication" => return replication::remove(cx, bucket).await,
         "quota" => ("esker-quota", quota_document(&cx.params)?),
         "policy" => (action, access::typed(cx).map(str::to_owned)),
         "cors" => (action, access::typed(cx).map(access::cors_document).transpose()?),
