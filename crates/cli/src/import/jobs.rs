@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::format::counted;
 use crate::report::{Format, Report};
 use crate::{Error, job, lifecycle, terminal};
-use esker_client::api::import::{self, ImportRequest};
+use esker_client::api::import::{self, ImportRequest, imports};
 use esker_client::api::jobs::{Job, JobStatus};
 use esker_client::{Client, Policy};
 use esker_s3::printable::printable;
@@ -108,11 +108,6 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     }
     outcomes.sort_by(|a, b| a.bucket.cmp(&b.bucket));
     Ok(outcome::report(&source.url(), &outcomes, interruption))
-}
-
-pub(super) fn imports(job: &Job, bucket: &str) -> bool {
-    [import::COPY, import::VERIFY, import::FINISH].contains(&job.kind.as_str())
-        && job.parameters.get("bucket").is_some_and(|name| name == bucket)
 }
 
 /// Raises the highest count that was seen, and returns by how much.

@@ -1,11 +1,10 @@
 //! `esker import status`, and what other commands say about unfinished imports (import 2).
 
-use super::jobs::imports;
 use crate::format::table;
 use crate::report::Report;
 use crate::{Error, job, terminal};
 use esker_client::Client;
-use esker_client::api::import::{ImportStatus, UnfinishedImport};
+use esker_client::api::import::{ImportStatus, UnfinishedImport, imports};
 use esker_client::api::jobs::Job;
 use esker_s3::printable::printable;
 use serde_json::json;

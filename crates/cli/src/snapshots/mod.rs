@@ -264,17 +264,8 @@ async fn confirm_weaker_schedule(
         Err(error) if error.is("AccessDenied") => return Ok(()),
         listed => listed?,
     };
-    let mut plan = String::new();
-    let taken = listed.snapshots.iter().filter(|snapshot| snapshot.schedule.as_ref() == Some(name)).count();
-    if let Some(excess) = taken.checked_sub(count.into()).filter(|excess| *excess > 0) {
-        let _ = writeln!(plan, "{name} has {taken} snapshots. Keeping {count} drops the oldest {excess}.");
-    }
-    let old = listed.schedules.iter().find(|schedule| schedule.name == *name);
-    if let Some(old) = old.and_then(|old| old.lock_seconds).filter(|old| lock < Some(*old)) {
-        let new = lock.map_or("not be locked".to_owned(), |lock| format!("be locked for {}", period(lock)));
-        let _ = writeln!(plan, "{name} locks its snapshots for {}. Later ones would {new}.", period(old));
-    }
-    if plan.is_empty() { Ok(()) } else { confirm_change(&plan, "Change the schedule?") }
+    let plan = listed.weakening(name, count.into(), lock, period);
+    if plan.is_empty() { Ok(()) } else { confirm_change(&(plan.join("\n") + "\n"), "Change the schedule?") }
 }
 
 fn gone(named: &Named) -> Error {
