@@ -7,7 +7,6 @@ use crate::settings::{PublicUrl, S3Address};
 use crate::store::Store;
 use crate::url::Url;
 use crate::view;
-use esker_access::{Action, EntityKind};
 use esker_gateway::Rights;
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::printable::printable;
@@ -66,11 +65,6 @@ impl Context<'_> {
             cancel,
             &html! { div.body { (self.form(action, &html! { div.stack { (fields) } })) } },
         )
-    }
-
-    /// Whether an action of SQS is allowed on the resource `*`. Any resource of the session's account can stand for that.
-    pub(crate) fn may_on_queues(&self, action: Action) -> bool {
-        self.rights.on_entities(action, EntityKind::User)
     }
 }
 

@@ -16,7 +16,7 @@ use hyper::{Method, StatusCode};
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
-/// Buckets on a page. Each takes up to seven requests.
+/// Buckets on a page. Each takes up to six requests.
 const PAGE_BUCKETS: usize = 50;
 /// Most pages of names that are read to fill one with buckets that the session can open.
 const NAME_PAGES_MAX: usize = 4;
@@ -168,7 +168,13 @@ async fn mirrors(cx: &Context<'_>) -> BTreeSet<String> {
 async fn row(cx: &Context<'_>, bucket: &str) -> Row {
     let may = cx.rights.in_bucket(bucket).await;
     let traits = cx.store.traits(bucket, &may).await;
-    let mut row = Row { traits, versioning: Versioning::Unknown, held: None, kept: None, is_fork: false };
+    let mut row = Row {
+        traits,
+        versioning: Versioning::Unknown,
+        held: None,
+        kept: None,
+        is_fork: may.is_fork() && may.to_list_all(Action::ListBucketVersions, ""),
+    };
     if may.on_bucket(Action::GetBucketVersioning) {
         row.versioning = cx.store.versioning(bucket).await;
     }
@@ -178,10 +184,6 @@ async fn row(cx: &Context<'_>, bucket: &str) -> Row {
         let of_mirrors = usage.mirrors.map(|kept| ("Mirroring keeps", kept.bytes));
         row.held = Some(usage.total);
         row.kept = usage.snapshots.map(|kept| ("Snapshots keep", kept.bytes)).or(of_mirrors);
-    }
-    if may.to_list_all(Action::ListBucketVersions, "") {
-        row.is_fork =
-            cx.store.client.snapshots(bucket).await.is_ok_and(|listed| listed.forked_from.is_some());
     }
     row
 }

@@ -30,7 +30,7 @@ pub(crate) fn connections(cx: &Context<'_>) -> Vec<(&'static str, &'static str)>
     let may = |action| cx.rights.on_cluster(action);
     let all = [
         ("Targets", "targets", may(Action::ManageTargets)),
-        ("Queues", "queues", cx.may_on_queues(Action::ListQueues)),
+        ("Queues", "queues", cx.rights.on_queues(Action::ListQueues)),
         ("Mirrors", "mirrors", may(Action::GetStatus) || may(Action::ManageMirrors)),
         ("Imports", "imports", may(Action::GetStatus) || may(Action::Import)),
     ];

@@ -63,6 +63,14 @@ impl Rights {
             || !is_read(action) && self.is_allowed_by_name(action)
     }
 
+    /// Whether an action of SQS is allowed on the list of queues; or, if it is not that, perhaps on some queue.
+    pub fn on_queues(&self, action: Action) -> bool {
+        let Some(account) = self.signed.caller.principal.account() else { return false };
+        let all = Resource::Queue { region: &self.objects.settings.region, account: account.id, name: "*" };
+        self.allows(&Need::new(action, all, Owner::Caller), &|context| context)
+            || action != Action::ListQueues && self.is_allowed_by_name(action)
+    }
+
     /// Whether ListBuckets is allowed, if only for the buckets that the caller may use.
     pub fn to_list_buckets(&self) -> bool {
         let action = self.sender().or_permitted_list(Action::ListAllMyBuckets);
@@ -128,6 +136,11 @@ impl BucketRights<'_> {
     /// Whether it refuses writes until its import is finished.
     pub fn is_importing(&self) -> bool {
         self.bucket.as_ref().is_some_and(|bucket| bucket.is_filling() && !bucket.is_filling_fork())
+    }
+
+    /// Whether it was forked from another bucket.
+    pub fn is_fork(&self) -> bool {
+        self.bucket.as_ref().is_some_and(|bucket| bucket.forked_from().is_some())
     }
 
     /// Whether an action on the bucket itself is allowed.

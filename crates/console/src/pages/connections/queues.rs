@@ -15,6 +15,8 @@ use maud::{Markup, html};
 
 /// Queues on a page. Each takes a request.
 const PAGE_QUEUES: usize = 50;
+/// What the editor sends, and a question about it sends again.
+const FIELDS: [&str; 7] = ["name", "keep", "keep-unit", "visibility", "visibility-unit", "wait", "wait-unit"];
 const RULES_STAY: &str = "Any rules that name it stay, and their events wait.";
 
 /// What can be done with a queue: the parameter that asks for its form, the link, and the permission.
@@ -36,7 +38,7 @@ pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     names.truncate(PAGE_QUEUES);
     let queues = for_each(&names, |name| read(cx, name)).await;
     let question = question(cx).await;
-    let may_add = cx.may_on_queues(Action::CreateQueue);
+    let may_add = cx.rights.on_queues(Action::CreateQueue);
     let add = html! { @if may_add { button.primary popovertarget="add" { "Add a queue…" } } };
     let form = html! {
         (view::field("Name", "name"))
@@ -63,7 +65,7 @@ async fn read(cx: &Context<'_>, name: &str) -> Option<Queue> {
 }
 
 fn table(cx: &Context<'_>, names: &[String], queues: &[Option<Queue>]) -> Markup {
-    let verbs: Vec<_> = VERBS.into_iter().filter(|(.., needs)| cx.may_on_queues(*needs)).collect();
+    let verbs: Vec<_> = VERBS.into_iter().filter(|(.., needs)| cx.rights.on_queues(*needs)).collect();
     html! {
         table.jobs {
             thead.unseen { tr { th { "Queue" } th { "Messages" } th { "Actions" } } }
@@ -91,7 +93,8 @@ fn table(cx: &Context<'_>, names: &[String], queues: &[Option<Queue>]) -> Markup
 
 /// The form that the address asks for, if any.
 async fn question(cx: &Context<'_>) -> Markup {
-    let chosen = VERBS.into_iter().find(|(verb, _, needs)| cx.params.has(verb) && cx.may_on_queues(*needs));
+    let chosen =
+        VERBS.into_iter().find(|(verb, _, needs)| cx.params.has(verb) && cx.rights.on_queues(*needs));
     let Some((verb, ..)) = chosen else { return Markup::default() };
     let name = cx.params.text(verb);
     let queue = read(cx, name).await;
@@ -122,6 +125,21 @@ fn editor(queue: Option<&Queue>) -> Markup {
     }
 }
 
+fn shortening(cx: &Context<'_>, name: &str, keep_seconds: u32) -> Page {
+    let form = html! {
+        p.notice.warning { "This deletes the messages that are older than " (period(keep_seconds)) " for good." }
+        @for field in FIELDS { (view::hidden(field, cx.params.text(field))) }
+        (fields::typed_name(name))
+        div { button.primary.danger { "Save queue" } }
+    };
+    let title = format!("Keep the messages of {name} for less time?");
+    let content = html! {
+        (view::heading(&title, "Nothing has been changed yet.", ""))
+        (cx.question("What it means", &url(), &url().action("change"), &form))
+    };
+    Page::new(&title, content)
+}
+
 pub(in crate::pages) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     let (client, name) = (&cx.store.client, cx.params.required("name")?);
     let settings = QueueSettings {
@@ -135,7 +153,21 @@ pub(in crate::pages) async fn change(cx: &Context<'_>, action: &str) -> Result<O
             format!("The queue {name} is ready. A bucket’s settings can now send events to it.")
         }
         "change" => {
-            client.set_queue(name, settings).await?;
+            let old = read(cx, name).await;
+            // After a restore, a queue keeps its messages for longer than anybody could ask for.
+            let keep_seconds =
+                settings.keep_seconds.filter(|keep| old.as_ref().is_none_or(|old| old.keep_seconds != *keep));
+            let is_at_risk = |keep: &u32| {
+                old.as_ref().is_none_or(|old| *keep < old.keep_seconds && old.all_messages() > 0)
+            };
+            match keep_seconds.filter(is_at_risk) {
+                Some(keep) if !cx.params.has("confirm") => {
+                    return Ok(Outcome::Ask(shortening(cx, name, keep)));
+                }
+                Some(_) => cx.params.confirm(name)?,
+                None => {}
+            }
+            client.set_queue(name, QueueSettings { keep_seconds, ..settings }).await?;
             format!("{name} is changed.")
         }
         "purge" => {
