@@ -64,7 +64,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         (view::heading("Jobs", "Long work on the server. It continues if you close this page.", ""))
         div.stack data-poll[is_running] {
             @if mirrors_are_first { (mirrors::card(cx, &mirrors)) }
-            (card(Section::Attention, "Needs attention"))
+            (card(Section::Attention, "Failing, paused or incomplete"))
             (card(Section::Running, "Running"))
             @if has_mirrors && !mirrors_are_first { (mirrors::card(cx, &mirrors)) }
             (card(Section::Ended, "Ended"))

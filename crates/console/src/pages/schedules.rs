@@ -15,7 +15,7 @@ use maud::{Markup, html};
 /// What the form sends, and a question about it sends again.
 const FIELDS: [&str; 6] = ["name", "every", "every-unit", "count", "lock", "lock-unit"];
 
-pub(super) fn card(cx: &Context<'_>, frame: &Frame<'_>, schedules: &[Schedule]) -> Markup {
+pub(super) fn card(frame: &Frame<'_>, schedules: &[Schedule]) -> Markup {
     let here = url(frame.bucket);
     let (may_set, may_drop) =
         (frame.may.on_bucket(Action::TakeSnapshot), frame.may.on_bucket(Action::DropSnapshot));
@@ -34,9 +34,7 @@ pub(super) fn card(cx: &Context<'_>, frame: &Frame<'_>, schedules: &[Schedule]) 
                         td.muted { @if let Some(next) = schedule.next { "Next " (time(next.0)) } @else { (badge(Tone::Warning, "Paused")) } }
                         td.row-actions {
                             @if may_set && may_drop { a href=(here.with("schedule", &schedule.name)) { "Change…" } }
-                            @if may_drop {
-                                (cx.form(&here.action("unschedule"), &html! { (view::hidden("name", &schedule.name)) button { "Remove" } }))
-                            }
+                            @if may_drop { a href=(here.with("unschedule", &schedule.name)) { "Remove…" } }
                         }
                     }
                 }
@@ -58,14 +56,28 @@ fn facts(schedule: &Schedule) -> Markup {
     }
 }
 
-/// The form for the schedule that the address names, or for a new one.
+/// The form that the address asks for: to remove or change a schedule, or to add one.
 pub(super) fn editor(cx: &Context<'_>, frame: &Frame<'_>, schedules: &[Schedule]) -> Markup {
+    let here = url(frame.bucket);
+    if let Some(old) = schedules.iter().find(|schedule| schedule.name == cx.params.text("unschedule")) {
+        let form = html! {
+            p { "It takes no more snapshots. Those that it has taken stay." (facts(old)) }
+            (view::hidden("name", &old.name))
+            div { button.primary.danger { "Remove schedule" } }
+        };
+        return cx.question(
+            &format!("Remove the schedule {}?", old.name),
+            &here,
+            &here.action("unschedule"),
+            &form,
+        );
+    }
     if !cx.params.has("schedule") || !frame.may.on_bucket(Action::TakeSnapshot) {
         return Markup::default();
     }
     let old = schedules.iter().find(|schedule| schedule.name == cx.params.text("schedule"));
     let form = html! {
-        @if let Some(old) = old { (view::hidden("name", &old.name)) } @else { (view::field("Name", "name")) }
+        @if let Some(old) = old { (view::hidden("name", &old.name)) } @else { (view::field("Name", "name")) (view::hidden("adds", "true")) }
         (fields::period("Take one every", "every", old.map(|old| old.every_seconds)))
         label { "Snapshots to keep" input type="number" name="count" min="1" required value=[old.map(|old| old.count)]; }
         @if frame.may.on_bucket(Action::LockSnapshot) {
@@ -74,7 +86,6 @@ pub(super) fn editor(cx: &Context<'_>, frame: &Frame<'_>, schedules: &[Schedule]
         div { button.primary { "Save schedule" } }
     };
     let title = old.map_or_else(|| "Add a schedule".to_owned(), |old| format!("Change {}", old.name));
-    let here = url(frame.bucket);
     cx.question(&title, &here, &here.action("schedule"), &form)
 }
 
@@ -88,6 +99,11 @@ pub(super) async fn set(cx: &Context<'_>, bucket: &str, name: &str) -> Result<Ou
         cx.params.confirm(name)?;
     } else {
         let listed = cx.store.client.snapshots(bucket).await?;
+        if cx.params.has("adds") && listed.schedules.iter().any(|schedule| schedule.name == name) {
+            return Err(Failure::invalid(format!(
+                "There is a schedule {name} already. Change it, or choose another name."
+            )));
+        }
         let losses = listed.weakening(name, count as usize, lock, period);
         if lock.is_some() || !losses.is_empty() {
             return Ok(Outcome::Ask(question(cx, (bucket, name), &losses, lock).await));

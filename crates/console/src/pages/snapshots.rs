@@ -50,7 +50,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             ("Their size", bytes(listed.kept.bytes)),
         ]))
         (card("Snapshots", take_button, &table(cx, &frame, &listed)))
-        (schedules::card(cx, &frame, &listed.schedules))
+        (schedules::card(&frame, &listed.schedules))
         @if !listed.forks.is_empty() { (card("Forks", "", &forks(&listed.forks))) }
         (view::dialog("take", "Take a snapshot", &cx.form(&url(bucket).action("take"), &take)))
     };

@@ -48,14 +48,25 @@ impl Settings<'_> {
                 div.item {
                     div.grow { (deliveries.describe(&rule.target().unwrap_or_else(|| rule.arn.clone()), None)) (facts(rule)) }
                     @if self.may.on_bucket(needs) {
-                        (self.cx.form(&self.action("remove-event").with("target", &rule.id), &html! {
-                            button aria-label={ "Remove " (rule.id) } { "Remove" }
-                        }))
+                        a.button href=(self.url().with("unnotify", &rule.id)) aria-label={ "Remove " (rule.id) "…" } { "Remove…" }
                     }
                 }
             }
         };
         card("Events", self.editor(editor, &form), &list)
+    }
+
+    /// Asks before the rule that the address names is removed.
+    pub(super) fn event_question(&self) -> Markup {
+        let id = self.cx.params.get("unnotify").filter(|_| self.may.on_bucket(Action::PutBucketNotification));
+        let Some(id) = id else { return Markup::default() };
+        let form = html! {
+            p { "Events that already wait are still delivered. Later ones are never sent, even if you add the rule again." }
+            div { button.primary.danger { "Remove rule" } }
+        };
+        let (title, action) =
+            (format!("Remove the rule {}?", printable(id)), self.action("remove-event").with("target", id));
+        self.cx.question(&title, &self.url(), &action, &form)
     }
 }
 

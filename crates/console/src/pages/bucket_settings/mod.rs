@@ -70,7 +70,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let grant = users::access::dialog(cx, None, bucket).await;
     let content = html! {
         (frame.crumbs("", None)) (frame::titled(bucket, page.traits, grant)) (frame.tabs("Settings"))
-        (page.replication_question())
+        (page.event_question()) (page.replication_question())
         div.grid { @for card in cards { (card) } }
     };
     Ok(Page::new(&format!("Settings of {bucket}"), content))

@@ -136,8 +136,9 @@ pub(super) fn progress(delivery: &Delivery) -> Markup {
 
 /// Asks before the delivery of the bucket that the address names skips anything.
 fn skip_question(cx: &Context<'_>, target: &Target) -> Markup {
-    let chosen = target.deliveries.iter().find(|delivery| delivery.bucket == cx.params.text("skip"));
-    let Some(Delivery { bucket, .. }) = chosen else { return Markup::default() };
+    let chosen: Vec<_> =
+        target.deliveries.iter().filter(|delivery| delivery.bucket == cx.params.text("skip")).collect();
+    let Some(Delivery { bucket, .. }) = chosen.first() else { return Markup::default() };
     let (one, all) = match target.kind == STORE {
         true => (
             "This leaves out the object that fails.",
@@ -149,6 +150,13 @@ fn skip_question(cx: &Context<'_>, target: &Target) -> Markup {
         ),
     };
     let form = html! {
+        @for delivery in &chosen { div { (delivery_state(delivery)) (progress(delivery)) } }
+        @if chosen.len() > 1 {
+            p.notice.warning {
+                "Skipping one item affects the oldest of these that is stuck. Skipping all affects "
+                @if target.kind == STORE { "every one of them." } @else { "the newest bucket of this name." }
+            }
+        }
         p { (one) } (fields::checkbox(all, "all")) (fields::typed_name(bucket))
         div { button.primary.danger { "Skip" } }
     };

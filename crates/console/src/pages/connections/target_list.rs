@@ -3,7 +3,7 @@
 use super::target::{self, delivery_state, kind, progress};
 use super::{heading, target_url};
 use crate::context::Context;
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use crate::pages::Outcome;
 use crate::url::Url;
 use crate::view::format::plural;
@@ -91,6 +91,14 @@ pub(in crate::pages) async fn add(cx: &Context<'_>) -> Result<Outcome> {
             .get("format")
             .map(|name| if name == "minio" { EventFormat::Minio } else { EventFormat::S3 }),
     };
+    if new.replace
+        && new.secret.is_none()
+        && cx.store.client.target(target::named(cx)?).await?.is_some_and(|old| old.has_secret)
+    {
+        return Err(Failure::invalid(
+            "Enter the target’s secret again. To do without one, remove the target and add it anew.",
+        ));
+    }
     let added = cx.store.client.add_target(target::named(cx)?, &new).await?;
     Ok(Outcome::Go(target_url("target", &added)))
 }
