@@ -180,8 +180,13 @@ impl Traced {
             resource: notes.audit.resource.as_deref().map(without_secrets),
             status: notes.status.map(|status| status.as_u16()),
             error: notes.error.map(str::to_owned),
-            reason: notes.reason.clone(),
-            decision: notes.audit.decision.clone().filter(|_| notes.status == Some(StatusCode::FORBIDDEN)),
+            reason: notes.reason.as_deref().map(without_secrets),
+            decision: notes
+                .audit
+                .decision
+                .as_deref()
+                .filter(|_| notes.status == Some(StatusCode::FORBIDDEN))
+                .map(without_secrets),
             received_bytes: self.received_bytes,
             sent_bytes: notes.sent,
             seconds: took.as_micros() as f64 / 1e6,
