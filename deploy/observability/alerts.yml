@@ -662,7 +662,7 @@ groups:
         labels: {severity: warning, kind: delivery_lagging}
         annotations:
           summary: "The status of {{ $labels.job }} reports delivery_lagging"
-          description: "A target is 10,000 changes or more behind. Wait if the lag in `esker target list` falls. Otherwise find out why the target is slow."
+          description: "A target is 10,000 changes or an hour behind. Wait if the lag in `esker target list` falls. Otherwise find out why the target is slow."
       - alert: EskerWarning
         expr: max by (job) (esker_cluster_findings{kind="replication_failing"}) > 0 unless on (job) ALERTS{alertname=~"EskerDeliveryFailing"}
         for: 1h
@@ -683,7 +683,7 @@ groups:
         labels: {severity: warning, kind: replication_lagging}
         annotations:
           summary: "The status of {{ $labels.job }} reports replication_lagging"
-          description: "A destination is 10,000 changes or more behind, or existing objects are still being compared with it. Wait if `esker target list` shows progress. Otherwise check the link and the destination."
+          description: "A destination is 10,000 changes or an hour behind, or existing objects are still being compared with it. Wait if `esker target list` shows progress. Otherwise check the link and the destination."
       - alert: EskerWarning
         expr: max by (job) (esker_cluster_findings{kind="replication_incomplete"}) > 0 unless on (job) ALERTS{alertname=~"EskerReplicationIncomplete"}
         for: 1h

@@ -7,11 +7,12 @@ use esker_client::api::cluster::findings::Finding;
 use esker_client::api::cluster::kinds::{self, Kind};
 use esker_client::api::mirrors::MirrorState;
 use esker_client::format::counted;
+use esker_index::clock::age_seconds;
 use esker_index::query::{
     DeliveryStatus, ListDeliveries, ListIdentities, ListMirrors, ListPausedByRestore, MirrorStatus,
     SurveySnapshots,
 };
-use esker_index::records::ScheduleRecord;
+use esker_index::records::{MirrorStage, ScheduleRecord};
 use esker_objects::authorize::author_row;
 use esker_objects::bucket_access::source_name;
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _};
@@ -21,6 +22,9 @@ use std::collections::BTreeSet;
 
 /// A delivery or a mirror with this many unread changes lags.
 const LAGGING_UNREAD: u64 = 10_000;
+/// So does one that is this far behind. The alert about mirrors has the same limit.
+const DELIVERY_LAG_SECONDS: u64 = 3600;
+const MIRROR_LAG_SECONDS: u64 = 30;
 /// A snapshot that has been owed for this long has failed many times: the leader tries every few seconds.
 const OVERDUE_MILLIS: u64 = 5 * 60_000;
 /// How many subjects a finding names.
@@ -79,8 +83,8 @@ pub async fn findings(
         ))
     }));
     found.extend(of_schedules(&all.schedules, &removed, now));
-    found.extend(of_deliveries(&all.deliveries));
-    found.extend(of_mirrors(&all.mirrors));
+    found.extend(of_deliveries(&all.deliveries, now));
+    found.extend(of_mirrors(&all.mirrors, now));
     Ok(found)
 }
 
@@ -179,7 +183,7 @@ fn of_schedules(
     texts.into_iter().flatten().map(|text| kinds::SNAPSHOTS_MISSED.finding(text)).collect()
 }
 
-fn of_deliveries(all: &[DeliveryStatus]) -> Vec<Finding> {
+fn of_deliveries(all: &[DeliveryStatus], now: Timestamp) -> Vec<Finding> {
     let (mut events, mut objects) = (Vec::new(), Vec::new());
     for delivery in all {
         let progress = delivery.replication.as_ref();
@@ -187,7 +191,10 @@ fn of_deliveries(all: &[DeliveryStatus]) -> Vec<Finding> {
             Trouble::Paused
         } else if delivery.error.is_some() {
             Trouble::Failing
-        } else if delivery.unread >= LAGGING_UNREAD || progress.is_some_and(|it| it.is_scan_owed) {
+        } else if delivery.unread >= LAGGING_UNREAD
+            || delivery.lag_seconds(now) >= Some(DELIVERY_LAG_SECONDS)
+            || progress.is_some_and(|it| it.is_scan_owed)
+        {
             Trouble::Lagging
         } else if progress.is_some_and(|it| it.failures.count > 0) {
             Trouble::Incomplete
@@ -215,15 +222,18 @@ fn of_deliveries(all: &[DeliveryStatus]) -> Vec<Finding> {
     found
 }
 
-fn of_mirrors(all: &[MirrorStatus]) -> Vec<Finding> {
+fn of_mirrors(all: &[MirrorStatus], now: Timestamp) -> Vec<Finding> {
     let mut troubled = Vec::new();
     for mirror in all {
         let Some(link) = &mirror.record.link else { continue };
         let behind = link.source_sequence.0.saturating_sub(mirror.sequence.0);
+        let lag_seconds = mirrors::as_of(mirror, now).and_then(|as_of| age_seconds(as_of, now));
+        let is_late =
+            link.stage == MirrorStage::Open && lag_seconds.is_none_or(|lag| lag > MIRROR_LAG_SECONDS);
         let trouble = match mirrors::state(mirror) {
             MirrorState::Failing => Trouble::Failing,
             MirrorState::Paused => Trouble::Paused,
-            MirrorState::Following if behind >= LAGGING_UNREAD => Trouble::Lagging,
+            MirrorState::Following if behind >= LAGGING_UNREAD || is_late => Trouble::Lagging,
             _ => continue,
         };
         troubled.push((trouble, format!("{} to {}", source_name(&link.source), mirror.name)));

@@ -42,17 +42,18 @@ fn each_delivery_in_trouble_is_counted_once_and_without_its_error() {
     let mut all = vec![
         delivery("well", None, LAGGING_UNREAD - 1),
         delivery("slow", None, LAGGING_UNREAD),
+        DeliveryStatus { unread_since: Some(Timestamp(0)), ..delivery("late", None, 1) },
         DeliveryStatus { is_paused: true, ..delivery("held", error, LAGGING_UNREAD) },
         DeliveryStatus { replication, ..delivery("odd", None, 0) },
     ];
     all.extend(["aaa", "bbb", "ccc", "ddd"].map(|name| delivery(name, error, 1)));
     assert_eq!(
-        lines(&of_deliveries(&all)),
+        lines(&of_deliveries(&all, Timestamp::from_millis(DELIVERY_LAG_SECONDS * 1000))),
         [
             "delivery_failing: 4 deliveries of events are failing: aaa to hook, bbb to hook, ccc to hook and others. See \
              esker target list",
             "delivery_paused: 1 delivery of events is paused: held to hook. See esker job list",
-            "delivery_lagging: 1 delivery of events is lagging: slow to hook. See esker target list",
+            "delivery_lagging: 2 deliveries of events are lagging: slow to hook, late to hook. See esker target list",
             "replication_incomplete: 1 replication is missing objects: odd to hook. See esker job list",
         ]
     );

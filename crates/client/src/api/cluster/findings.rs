@@ -78,11 +78,11 @@ impl Status {
         self.findings = Some(all);
     }
 
-    /// Prepares a reply for display: `warnings` gets those of jobs, or a note says that the server can't report them.
+    /// Prepares a reply for display: `warnings` gets those of jobs, or says that the server can't report them.
     pub fn complete_warnings(&mut self) {
         match &self.findings {
             Some(findings) => self.warnings = texts(findings, Severity::Warning),
-            None => self.notes.push(EARLIER_RELEASE.to_owned()),
+            None => self.warnings.push(EARLIER_RELEASE.to_owned()),
         }
     }
 
@@ -145,13 +145,12 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_release_keeps_its_texts_and_gets_a_note() {
+    fn an_earlier_release_keeps_its_texts_and_gets_a_warning() {
         let (problems, warnings) = (vec!["a".to_owned()], vec!["b".to_owned()]);
         let mut status = Status { problems, warnings, ..Status::default() };
         status.complete_warnings();
         assert_eq!(shown(&status, Severity::Problem), [vec!["a"]]);
-        assert_eq!(shown(&status, Severity::Warning), [vec!["b"]]);
-        assert_eq!(status.notes, [EARLIER_RELEASE]);
+        assert_eq!(shown(&status, Severity::Warning), [vec!["b"], vec![EARLIER_RELEASE]]);
     }
 
     #[test]

@@ -188,7 +188,7 @@ kinds! {
         "Somebody paused a delivery, or the store was restored. Its changes wait, and expire after 7 days."
         "Find it with `esker job list`, and continue it with `esker job resume`.";
     DELIVERY_LAGGING = Warning("delivery_lagging", "EskerReaderLagging")
-        "A target is 10,000 changes or more behind."
+        "A target is 10,000 changes or an hour behind."
         "Wait if the lag in `esker target list` falls. Otherwise find out why the target is slow.";
     REPLICATION_FAILING = Warning("replication_failing", "EskerDeliveryFailing")
         "The destination is unreachable, or refuses an object. Later changes are not copied meanwhile."
@@ -197,7 +197,7 @@ kinds! {
         "Somebody paused a replication, or the store was restored. The destination gets no changes."
         "Find it with `esker job list`, and continue it with `esker job resume`.";
     REPLICATION_LAGGING = Warning("replication_lagging", "EskerReaderLagging")
-        "A destination is 10,000 changes or more behind, or existing objects are still being compared with it."
+        "A destination is 10,000 changes or an hour behind, or existing objects are still being compared with it."
         "Wait if `esker target list` shows progress. Otherwise check the link and the destination.";
     REPLICATION_INCOMPLETE = Warning("replication_incomplete")
         "Some objects could not be replicated, and are not retried."
