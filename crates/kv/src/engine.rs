@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::pairs::{Paged, UntilError};
-use crate::{Batch, Damage, Direction, KeyRange, Keyspace, KvError, Reserve};
+use crate::{Batch, Damage, Direction, KeyRange, Keyspace, KvError, Reserve, ShredState, Shredding};
 
 /// What a commit survives once it has returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,6 +90,15 @@ pub trait Engine: Send + Sync + Debug + 'static {
     /// # Errors
     /// [`KvError::UnknownKeyspace`], or failed IO.
     fn compact(&self, keyspace: &Keyspace) -> Result<(), KvError>;
+
+    /// Begins to remove from the engine's files every value in this range of these keyspaces that was deleted before the call,
+    /// and all that dropped keyspaces held. The keys must not be written again. The default is for engines without files.
+    ///
+    /// # Errors
+    /// Failed IO.
+    fn shred(&self, _keyspaces: &[Keyspace], _keys: KeyRange) -> Result<Shredding, KvError> {
+        Ok(Shredding::new(ShredState::Done))
+    }
 
     /// The storage taken by everything in the engine, in bytes: allocated disk blocks, or heap for the memory engine.
     ///

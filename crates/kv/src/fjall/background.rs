@@ -8,6 +8,7 @@ use fjall::AbstractTree as _;
 use super::Ordered;
 use super::layout::{Layout, size};
 use super::room::{Budget, RUNS_MAX, Room};
+use super::shred::Shred;
 use super::synced::SyncedCommits;
 use super::writeout::WriteOut;
 use crate::KvError;
@@ -30,6 +31,8 @@ pub(super) struct Background {
     pub(super) damage: Arc<DamageRecord>,
     /// Held during a major compaction and during a rewrite.
     pub(super) compactions: Arc<Mutex<()>>,
+    /// The requests that upkeep has yet to take.
+    pub(super) shreds: Arc<Mutex<Vec<Shred>>>,
 }
 
 impl Background {

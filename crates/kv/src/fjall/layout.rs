@@ -55,6 +55,16 @@ impl Layout {
         near.filter(|table| outer.metadata.key_range.contains_range(&table.metadata.key_range))
     }
 
+    /// The number and size of each level that has tables, down to that of `table`.
+    pub(super) fn levels_down_to(&self, table: &Table) -> Vec<(u8, u64)> {
+        let has_table = |runs: &Vec<Run>| runs.iter().flatten().any(|other| other.id() == table.id());
+        let levels = (0..).zip(&self.0).take(self.0.iter().position(has_table).map_or(0, |at| at + 1));
+        levels
+            .filter(|(_, runs)| !runs.is_empty())
+            .map(|(at, runs)| (at, size(runs.iter().flatten())))
+            .collect()
+    }
+
     /// The tables whose ranges include the key.
     pub(super) fn covering<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = &'a Table> {
         self.0.iter().flatten().flat_map(move |run| overlapping(run, key, key))

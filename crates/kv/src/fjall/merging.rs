@@ -19,6 +19,7 @@ use super::abandon::{Attempt, RoomWatch};
 use super::background::Background;
 use super::error::fjall_error;
 use super::layout::Layout;
+use super::shred::Shred;
 use super::upkeep::Upkeep;
 use super::worker::Worker;
 use crate::{KvError, wait};
@@ -42,6 +43,7 @@ fn strategy(table_bytes: u64) -> Arc<Leveled> {
 pub(super) struct Merging {
     worker: Worker<fjall::Keyspace>,
     compactions: Arc<Mutex<()>>,
+    shreds: Arc<Mutex<Vec<Shred>>>,
 }
 
 impl Merging {
@@ -49,14 +51,20 @@ impl Merging {
     /// other failure, the store takes no more commits.
     pub(super) fn start(store: Background) -> Result<Merging, KvError> {
         let (commits, compactions) = (Arc::clone(&store.commits), Arc::clone(&store.compactions));
+        let shreds = Arc::clone(&store.shreds);
         let work =
             move |growing: &_| run(&store, growing).or_else(|error| store.damage.end_compaction(error));
-        Ok(Merging { worker: Worker::start("kv-merging", commits, work)?, compactions })
+        Ok(Merging { worker: Worker::start("kv-merging", commits, work)?, compactions, shreds })
     }
 
     /// A memtable of this keyspace is being flushed.
     pub(super) fn grows(&self, space: &fjall::Keyspace) {
         self.worker.send(space.clone());
+    }
+
+    /// Hands a request over, which the next step of upkeep takes.
+    pub(super) fn shred(&self, shred: Shred) {
+        self.shreds.lock().unwrap_or_else(PoisonError::into_inner).push(shred);
     }
 
     /// Must be held by any other thread that replaces tables: a rewrite drops whatever lies within its range.

@@ -42,6 +42,7 @@ mod salvage;
 mod scan;
 mod scrub;
 mod sealing;
+mod shred;
 mod survey;
 mod synced;
 mod table_files;
@@ -62,7 +63,8 @@ use crate::damage::DamageRecord;
 use crate::group::GroupSync;
 use crate::keyspace::check_name;
 use crate::{
-    Batch, Damage, Durability, Engine, Keyspace, KvError, Options, Pace, Reserve, View, files, telemetry,
+    Batch, Damage, Durability, Engine, KeyRange, Keyspace, KvError, Options, Pace, Reserve, ShredState,
+    Shredding, View, files, telemetry,
 };
 use background::Background;
 use chores::Chores;
@@ -77,6 +79,7 @@ pub use salvage::{Commits, Gap, Salvage, SalvagedRow, SalvagedRows};
 pub use scrub::find_corrupt_file;
 use scrub::scrub;
 use sealing::HandedOver;
+use shred::Shred;
 use synced::SyncedCommits;
 use view::FjallView;
 use writeout::WriteOut;
@@ -189,6 +192,7 @@ impl FjallEngine {
             write_out: Arc::clone(&write_out),
             damage: Arc::clone(&damage),
             compactions: Arc::default(),
+            shreds: Arc::default(),
         })?;
         Ok(Self {
             merging,
@@ -316,6 +320,16 @@ impl Engine for FjallEngine {
         self.wait_until(DOING, || space.tree.sealed_memtable_count() == 0)?;
         let _rewrites = self.merging.exclude_rewrites();
         space.major_compact().map_err(|e| self.damage.check(fjall_error(DOING, e)))
+    }
+
+    fn shred(&self, keyspaces: &[Keyspace], keys: KeyRange) -> Result<Shredding, KvError> {
+        const DOING: &str = "remove deleted rows";
+        let (_order, shredding) = (self.order_for_write(DOING)?, Shredding::new(ShredState::Running));
+        let newest =
+            examine::numbers(&self.path).map_err(|e| KvError::io(DOING, e))?.pop().unwrap_or_default();
+        let keyspaces = keyspaces.iter().map(Keyspace::id).collect();
+        self.merging.shred(Shred::new(&self.db, newest, keyspaces, keys, shredding.reporter()));
+        Ok(shredding)
     }
 
     fn disk_bytes(&self) -> Result<u64, KvError> {

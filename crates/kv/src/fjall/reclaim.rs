@@ -224,7 +224,7 @@ pub(super) fn owns_merges(space: &fjall::Keyspace, layout: &Layout) -> bool {
 
 /// Replaces the tables, unless the tree has changed around them. The inner error has changed nothing; after the outer one, it
 /// is unknown what is on disk.
-fn replace(
+pub(super) fn replace(
     store: &Background,
     space: &fjall::Keyspace,
     rewrite: &Rewrite,

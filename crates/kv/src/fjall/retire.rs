@@ -60,7 +60,7 @@ impl JournalRetirement {
         {
             return Ok(());
         }
-        match measure(&store.path) {
+        match measure(&store.path, WORTHWHILE_BYTES) {
             // Nothing was changed, and the cause may pass, such as a lack of file descriptors.
             Err(error) => {
                 tracing::warn!(%error, "can't read the index's journal to retire it; retrying later");
@@ -69,8 +69,7 @@ impl JournalRetirement {
             Ok(Some((file, used_bytes))) => {
                 // Also without room, so that the journal isn't read again and again.
                 self.tried_at = Some(now);
-                let claim = room.claim(FULL_BYTES.saturating_sub(used_bytes) + MARGIN_BYTES);
-                if claim.is_some() && pad(store, &file, used_bytes)? {
+                if pad(store, &file, used_bytes, IDLE_COMMITS_MAX)? {
                     self.freed_bytes = 0;
                     store.tick()?;
                 }
@@ -80,11 +79,19 @@ impl JournalRetirement {
     }
 }
 
-/// The current journal and the length of its records, if it is worth retiring.
-fn measure(store: &Path) -> io::Result<Option<(File, u64)>> {
+/// Fills the current journal up, however busy the store is. Returns whether that worked.
+pub(super) fn fill(store: &Background) -> Result<bool, KvError> {
+    match measure(&store.path, 0) {
+        Ok(Some((file, used_bytes))) => pad(store, &file, used_bytes, u64::MAX),
+        Ok(None) | Err(_) => Ok(false),
+    }
+}
+
+/// The current journal and the length of its records, if it takes at least so much space.
+fn measure(store: &Path, bytes_min: u64) -> io::Result<Option<(File, u64)>> {
     let Some(path) = newest_journal(store)? else { return Ok(None) };
     // The file is sparse, so this is cheap and nearly exact, except where the file system compresses.
-    if files::allocated_bytes(&path)? < WORTHWHILE_BYTES {
+    if files::allocated_bytes(&path)? < bytes_min {
         return Ok(None);
     }
     let Some(file) = files::open(&path)? else { return Ok(None) };
@@ -92,14 +99,15 @@ fn measure(store: &Path) -> io::Result<Option<(File, u64)>> {
     Ok(Some((file, used_bytes)))
 }
 
-/// Fills the journal up. Returns false if it gave way to commits, or lost its room.
-fn pad(store: &Background, file: &File, used_bytes: u64) -> Result<bool, KvError> {
+/// Fills the journal up. Returns false if it gave way to more than so many commits, or lacks room.
+fn pad(store: &Background, file: &File, used_bytes: u64, commits_max: u64) -> Result<bool, KvError> {
+    let Some(_claim) = store.room().claim(FULL_BYTES.saturating_sub(used_bytes) + MARGIN_BYTES) else {
+        return Ok(false);
+    };
     let commits = store.commits.applied();
     let piece = Bytes::from(vec![0; PIECE_BYTES]);
     for _ in (used_bytes..=FULL_BYTES).step_by(PIECE_BYTES) {
-        if store.commits.applied() - commits > IDLE_COMMITS_MAX
-            || store.room().spare_bytes() < MARGIN_BYTES / 2
-        {
+        if store.commits.applied() - commits > commits_max || store.room().spare_bytes() < MARGIN_BYTES / 2 {
             return Ok(false);
         }
         let order = store.order(DOING)?;

@@ -148,6 +148,7 @@ mod tests {
         Flush,
         Merge,
         Fold,
+        MergeDown(prop::sample::Index),
         Rewrite(prop::sample::Index),
         /// Only the first step, as if the process died.
         Interrupted(prop::sample::Index),
@@ -169,6 +170,7 @@ mod tests {
             4 => Just(Step::Flush),
             1 => Just(Step::Merge),
             1 => Just(Step::Fold),
+            1 => any::<prop::sample::Index>().prop_map(Step::MergeDown),
             4 => any::<prop::sample::Index>().prop_map(Step::Rewrite),
             1 => any::<prop::sample::Index>().prop_map(Step::Interrupted),
             1 => Just(Step::Reopen),
@@ -210,10 +212,18 @@ mod tests {
                     assert!(!rewrite.is_current(&Layout::of(tree)));
                 }
             }
+            Step::MergeDown(index) if tree.table_count() > 0 => {
+                let layout = Layout::of(tree);
+                let table = layout.tables().nth(index.index(tree.table_count())).unwrap();
+                for (from, to) in crate::fjall::shred::merges(&layout.levels_down_to(table)) {
+                    tree.compact(Arc::new(PullDown(from, to)), tree.get_highest_seqno().unwrap_or(0))
+                        .unwrap();
+                }
+            }
             Step::Fold if tree.l0_run_count() > 1 => {
                 tree.compact(Arc::new(PullDown(0, 0)), tree.get_highest_seqno().unwrap_or(0)).unwrap();
             }
-            Step::Fold | Step::Reopen => {}
+            Step::Fold | Step::MergeDown(_) | Step::Reopen => {}
         }
     }
 

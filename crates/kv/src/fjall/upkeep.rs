@@ -1,6 +1,7 @@
 //! Decides when the merging thread frees space: at full speed while the store is idle, and with a fifth of its time under load.
 
 use std::collections::BTreeMap;
+use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use fjall::{AbstractTree as _, PersistMode};
@@ -9,6 +10,7 @@ use super::background::Background;
 use super::error::fjall_error;
 use super::reclaim::{Progress, Reclaimer};
 use super::retire::JournalRetirement;
+use super::shred::Shred;
 use crate::{KvError, telemetry};
 
 /// How often to check for deletions.
@@ -21,6 +23,8 @@ const PAUSE_FACTOR: u32 = 4;
 const LARGE_ROW_BYTES: u64 = 512;
 /// Under load, tombstones are flushed early only if that frees so many bytes.
 const BUSY_FLUSH_BYTES: u64 = 32 << 20;
+/// Between two steps of shredding, which mostly wait for a flush.
+const SHRED_PAUSE: Duration = Duration::from_millis(50);
 /// The operator is told when an idle store has lacked the space of its dead rows for so many checks.
 const STUCK_CHECKS: u64 = 5;
 
@@ -35,6 +39,7 @@ pub(super) struct Upkeep {
     stuck_checks: u64,
     reclaimers: BTreeMap<u64, Reclaimer>,
     journals: JournalRetirement,
+    shreds: Vec<Shred>,
 }
 
 #[expect(clippy::disallowed_methods, reason = "the engine's threads and files are real, in simulations too")]
@@ -52,6 +57,7 @@ impl Upkeep {
             stuck_checks: 0,
             reclaimers: BTreeMap::new(),
             journals: JournalRetirement::new(),
+            shreds: Vec::new(),
         }
     }
 
@@ -122,6 +128,22 @@ impl Upkeep {
         }
         let pause = if self.is_idle { Duration::ZERO } else { (now() - begun) * PAUSE_FACTOR };
         self.next_step = if has_worked { now() + pause } else { self.next_check.max(now() + pause) };
+        self.shred(store)
+    }
+
+    /// Takes a step for each request. Somebody waits for them, so they get up to half of the time under load.
+    fn shred(&mut self, store: &Background) -> Result<(), KvError> {
+        let begun = now();
+        self.shreds.append(&mut store.shreds.lock().unwrap_or_else(PoisonError::into_inner));
+        for mut shred in std::mem::take(&mut self.shreds) {
+            if shred.step(store)? {
+                self.shreds.push(shred);
+            }
+        }
+        if !self.shreds.is_empty() {
+            let pause = if self.is_idle { SHRED_PAUSE } else { SHRED_PAUSE.max(now() - begun) };
+            self.next_step = now() + pause;
+        }
         Ok(())
     }
 

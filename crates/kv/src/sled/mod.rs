@@ -290,6 +290,11 @@ impl Engine for SledEngine {
         self.shared.history().check("compact", keyspace, CommitNumber::MAX)
     }
 
+    fn shred(&self, _: &[Keyspace], _: crate::KeyRange) -> Result<crate::Shredding, KvError> {
+        let why = "the engine sled can't remove deleted rows from its files; use fjall";
+        Ok(crate::Shredding::new(crate::ShredState::Blocked(why.to_owned())))
+    }
+
     fn disk_bytes(&self) -> Result<u64, KvError> {
         files::allocated_bytes(&self.shared.path).map_err(|e| KvError::io("measure the store", e))
     }

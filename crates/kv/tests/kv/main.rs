@@ -8,5 +8,6 @@ mod corruption;
 mod full;
 mod journals;
 mod reclaim;
+mod shred;
 mod steps;
 mod torn_journal;

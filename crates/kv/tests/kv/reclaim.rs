@@ -10,18 +10,18 @@ use esker_kv::{
     Batch, Direction, Durability, Engine as _, FjallEngine, KeyRange, Keyspace, KvError, Options,
 };
 
-const ROWS: u32 = 1600;
+pub(crate) const ROWS: u32 = 1600;
 const VALUE_BYTES: u64 = 15 << 10;
 const ALL_BYTES: u64 = ROWS as u64 * VALUE_BYTES;
-const PATIENCE: Duration = Duration::from_secs(180);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
-fn open(dir: &Path) -> (FjallEngine, Keyspace) {
+pub(crate) fn open(dir: &Path) -> (FjallEngine, Keyspace) {
     let engine = FjallEngine::open(dir, &Options { memtable_bytes: 4 << 20, ..Options::default() }).unwrap();
     let rows = engine.open_keyspace("rows").unwrap();
     (engine, rows)
 }
 
-fn key(n: u32) -> Bytes {
+pub(crate) fn key(n: u32) -> Bytes {
     Bytes::copy_from_slice(&n.to_be_bytes())
 }
 
@@ -29,7 +29,7 @@ fn value(n: u32) -> Bytes {
     n.to_be_bytes().repeat(usize::try_from(VALUE_BYTES / 4).unwrap()).into()
 }
 
-fn fill(engine: &FjallEngine, rows: &Keyspace) {
+pub(crate) fn fill(engine: &FjallEngine, rows: &Keyspace) {
     for n in 0..ROWS {
         let mut batch = Batch::new();
         batch.put(rows, key(n), value(n));
@@ -37,7 +37,7 @@ fn fill(engine: &FjallEngine, rows: &Keyspace) {
     }
 }
 
-fn delete(engine: &FjallEngine, rows: &Keyspace, numbers: impl Iterator<Item = u32>) {
+pub(crate) fn delete(engine: &FjallEngine, rows: &Keyspace, numbers: impl Iterator<Item = u32>) {
     let mut batch = Batch::new();
     numbers.for_each(|n| batch.delete(rows, key(n)));
     engine.commit(batch, Durability::Synced).unwrap();
@@ -51,12 +51,12 @@ fn await_disk_bytes(engine: &FjallEngine, bytes_max: u64) {
     }
 }
 
-fn assert_rows(view: &dyn esker_kv::View, rows: &Keyspace, numbers: impl Iterator<Item = u32>) {
+pub(crate) fn assert_rows(view: &dyn esker_kv::View, rows: &Keyspace, numbers: impl Iterator<Item = u32>) {
     let found = view.range(rows, KeyRange::all(), Direction::Forward).unwrap().map(Result::unwrap);
     assert!(found.eq(numbers.map(|n| (key(n), value(n)))), "other rows than expected");
 }
 
-fn tables(dir: &Path) -> Vec<PathBuf> {
+pub(crate) fn tables(dir: &Path) -> Vec<PathBuf> {
     let spaces = dir.join("keyspaces").read_dir().unwrap().map(|space| space.unwrap().path().join("tables"));
     let mut tables: Vec<_> =
         spaces.flat_map(|dir| dir.read_dir().unwrap()).map(|file| file.unwrap().path()).collect();
