@@ -69,6 +69,8 @@ pub(crate) struct Pool {
     /// When the active segment was started or opened.
     started_at: Instant,
     next_spare: u64,
+    /// The files of earlier segments are removed, since their bytes must not stay.
+    pub(crate) reusable_from: u64,
 }
 
 impl Pool {
@@ -91,6 +93,7 @@ impl Pool {
             recycled: Vec::new(),
             started_at: Instant::now(),
             next_spare: 0,
+            reusable_from: 0,
         }
     }
 
@@ -193,6 +196,20 @@ impl Pool {
         Ok(self.recycled.drain(..).try_for_each(|path| self.disk.remove_file(&path))?)
     }
 
+    /// Replaces all spare files with ones that have never been used. Returns false if that, or one segment more, does not fit.
+    pub(crate) fn replace_spares(&mut self) -> Result<bool, WalError> {
+        self.remove_recycled()?;
+        let room = self.disk_free_bytes().saturating_sub(self.disk_reserve_bytes);
+        if self.missing() > 0 || room < self.segment_bytes {
+            return Ok(false);
+        }
+        for at in 0..self.spares.len() {
+            let Some(fresh) = self.make()? else { return Ok(false) };
+            self.disk.remove_file(&std::mem::replace(&mut self.spares[at], fresh))?;
+        }
+        Ok(true)
+    }
+
     /// Takes back a segment that nothing needs: as a missing spare or a recycled one, else its space is freed. The
     /// change is durable before the next segment's turn, so that no crash leaves a gap between segments.
     pub(crate) fn retire(&mut self, number: u64, file: &Arc<dyn DiskFile>) -> Result<(), WalError> {
@@ -200,7 +217,7 @@ impl Pool {
         let unread = Arc::strong_count(file) == 1;
         let is_wanted = self.missing() > 0
             || (self.recycled.len() < RECYCLED_MAX && self.may_recycle(self.disk_free_bytes()));
-        if unread && is_wanted && file.len()? == self.segment_bytes {
+        if unread && is_wanted && number >= self.reusable_from && file.len()? == self.segment_bytes {
             let spare = self.next_spare_path();
             self.disk.rename(&path, &spare)?;
             self.disk.sync_dir(&self.dir)?;

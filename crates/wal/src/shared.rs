@@ -43,6 +43,8 @@ pub(crate) struct Submission {
     /// None if nobody waits.
     pub(crate) done: Option<Completion>,
     pub(crate) permit: Permit,
+    /// Whether a segment that has never been used is to begin before it.
+    pub(crate) wants_fresh_segment: bool,
 }
 
 /// Whether the log takes records.
@@ -76,6 +78,10 @@ pub(crate) struct Shared {
     pub(crate) free_bytes: AtomicU64,
     pub(crate) missing_spares: AtomicUsize,
     pub(crate) disk_free_bytes: AtomicU64,
+    /// The newest segment that was started for [`Submission::wants_fresh_segment`].
+    pub(crate) fresh_segment: AtomicU64,
+    /// The files of earlier segments are removed or reused.
+    pub(crate) oldest_segment: AtomicU64,
     batches: AtomicU64,
     records: AtomicU64,
     bytes: AtomicU64,
@@ -100,6 +106,8 @@ impl Shared {
             free_bytes: AtomicU64::new(0),
             missing_spares: AtomicUsize::new(0),
             disk_free_bytes: AtomicU64::new(u64::MAX),
+            fresh_segment: AtomicU64::new(0),
+            oldest_segment: AtomicU64::new(0),
             batches: AtomicU64::new(0),
             records: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
@@ -110,6 +118,27 @@ impl Shared {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn lock_open(&self) -> Result<MutexGuard<'_, Inner>, WalError> {
+        let inner = self.lock();
+        match &inner.status {
+            Status::Open => Ok(inner),
+            Status::Closing => Err(WalError::Closed),
+            Status::Poisoned(error) => Err(error.clone()),
+        }
+    }
+
+    /// Asks the writer for a segment that has never been used.
+    pub(crate) fn ask_for_fresh_segment(&self, done: Completion, permit: Permit) -> Result<(), WalError> {
+        let mut inner = self.lock_open()?;
+        let (records, done) = (Vec::new(), Some(done));
+        let first_stamp = inner.index.accept(&records)?;
+        inner.queue.push(Submission { records, first_stamp, done, permit, wants_fresh_segment: true });
+        inner.awaited = true;
+        drop(inner);
+        self.wake();
+        Ok(())
+    }
+
     /// Accepts records: from now on they can be read, and the writer will write them.
     pub(crate) fn submit(
         &self,
@@ -118,12 +147,7 @@ impl Shared {
         done: Completion,
         permit: Permit,
     ) -> Result<(), WalError> {
-        let mut inner = self.lock();
-        match &inner.status {
-            Status::Open => {}
-            Status::Closing => return Err(WalError::Closed),
-            Status::Poisoned(error) => return Err(error.clone()),
-        }
+        let mut inner = self.lock_open()?;
         let first_stamp = inner.index.accept(&records)?;
         inner.queued_bytes += cost(&records);
         let (done, at_once) = match durability {
@@ -133,7 +157,7 @@ impl Shared {
             }
             Durability::NotNeeded => (None, Some(done)),
         };
-        inner.queue.push(Submission { records, first_stamp, done, permit });
+        inner.queue.push(Submission { records, first_stamp, done, permit, wants_fresh_segment: false });
         let wake = self.is_due(&inner);
         drop(inner);
         if wake {

@@ -141,6 +141,22 @@ impl Wal {
         told.blocking_recv().unwrap_or(Err(WalError::WriterLost))
     }
 
+    /// Continues in a segment that has never been used, and returns its number; none if the disk has no room for that. Earlier
+    /// segments are no longer reused, so once all their entries are purged, no file has any of their bytes.
+    pub async fn start_fresh_segment(&self) -> Result<Option<u64>, WalError> {
+        let (tell, told) = tokio::sync::oneshot::channel();
+        let permit = self.shared.gate.ask(1)?.wait().await?;
+        let newest = self.shared.lock().files.keys().next_back().copied();
+        self.shared.ask_for_fresh_segment(Box::new(move |result| drop(tell.send(result))), permit)?;
+        told.await.unwrap_or(Err(WalError::WriterLost))?;
+        Ok(Some(self.shared.fresh_segment.load(Ordering::Relaxed)).filter(|fresh| Some(*fresh) > newest))
+    }
+
+    /// Whether a segment before this [fresh](Wal::start_fresh_segment) one is still on disk.
+    pub fn has_segments_before(&self, fresh: u64) -> bool {
+        self.shared.oldest_segment.load(Ordering::Relaxed) < fresh
+    }
+
     /// The entries of `range` that exist, in order and without gaps, until their payloads exceed `bytes_max`; at
     /// least one if any exists. Entries are found as soon as their append has returned. May read from disk.
     pub fn entries(

@@ -185,6 +185,9 @@ impl Writer {
             self.next_segment()?;
         }
         while let Some(submission) = submissions.front() {
+            if submission.wants_fresh_segment {
+                self.start_fresh_segment()?;
+            }
             let bytes = submission.records.iter().map(Record::encoded_len).sum();
             // An append that fits into one frame isn't torn in two, even if it has to wait for a new segment.
             if !self.fits(bytes) && bytes <= self.pool.capacity() / 2 {
@@ -255,6 +258,20 @@ impl Writer {
         Ok(())
     }
 
+    /// Does nothing if the disk lacks the room.
+    fn start_fresh_segment(&mut self) -> Result<(), WalError> {
+        if !self.pool.replace_spares()? {
+            return Ok(());
+        }
+        // An empty segment may lie in a used file, and can end only once it has its head.
+        self.begin();
+        self.flush()?;
+        self.next_segment()?;
+        self.pool.reusable_from = self.active.number;
+        self.shared.fresh_segment.store(self.active.number, Ordering::Relaxed);
+        Ok(())
+    }
+
     /// Writes and syncs the frame, then tells those who wait for it.
     fn flush(&mut self) -> Result<(), WalError> {
         if self.frame.records > 0 {
@@ -319,6 +336,7 @@ impl Writer {
                     self.pool.retire(number, &file)?;
                 }
             }
+            self.shared.oldest_segment.store(needed, Ordering::Relaxed);
         }
         if !self.pool.may_recycle(self.shared.disk_free_bytes.load(Ordering::Relaxed)) {
             self.pool.remove_recycled()?;

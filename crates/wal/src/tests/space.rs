@@ -295,3 +295,33 @@ fn invalid_options_are_refused() {
         assert!(matches!(open_with(&disk, &options), Err(WalError::InvalidOptions(_))), "{options:?}");
     }
 }
+
+#[tokio::test]
+async fn no_file_has_a_purged_entry_from_before_a_fresh_segment() {
+    let disk = SimDisk::new();
+    let (wal, _) = open(&disk).unwrap();
+    let holders = |index| {
+        let (marker, mut files) = (payload(0, index, 9000), [segments(&disk), spares(&disk)].concat());
+        files.retain(|file| read_all(&disk, file).windows(32).any(|window| window == &marker[5000..5032]));
+        files.len()
+    };
+    // Some entries end up in recycled files, and some in the log.
+    wal.append_synced((1..=5).map(|index| entry(0, index, 9000)).collect()).await.unwrap();
+    wal.append_synced(vec![purge(0, 3)]).await.unwrap();
+    wal.append_synced(Vec::new()).await.unwrap();
+    assert!((1..=3).map(holders).sum::<usize>() > 0 && holders(5) == 1);
+
+    let fresh = wal.start_fresh_segment().await.unwrap().unwrap();
+    wal.append_synced(vec![entry(0, 6, 9000)]).await.unwrap();
+    assert!(wal.has_segments_before(fresh));
+    wal.append_synced(vec![purge(0, 5)]).await.unwrap();
+    wal.append_synced(Vec::new()).await.unwrap();
+    assert!(!wal.has_segments_before(fresh));
+    assert_eq!([1, 2, 3, 4, 5, 6].map(holders), [0, 0, 0, 0, 0, 1]);
+    let (recovered, _) = open(&disk.power_cut(&SeededRandom::new(1))).unwrap();
+    assert_eq!(indexes(&recovered, 0, 9000), [6]);
+
+    disk.limit_free_space(0);
+    assert_eq!(wal.start_fresh_segment().await.unwrap(), None);
+    wal.append_synced(vec![entry(0, 7, 10)]).await.unwrap();
+}
