@@ -38,6 +38,7 @@ pub struct SegmentStore {
     reads: Arc<ReadLimits>,
     /// Held while a segment is compacted: one at a time.
     compaction: tokio::sync::Mutex<()>,
+    clean: tokio::sync::Mutex<maintain::CleanSegments>,
 }
 
 impl SegmentStore {
@@ -82,8 +83,8 @@ impl SegmentStore {
         let core = Arc::new(Core::new(parts, options, recovered.index, log, damaged));
         core.adopt_new_segments();
         let committer = Committer::spawn(core.clone()).map_err(OpenError::Thread)?;
-        let compaction = tokio::sync::Mutex::new(());
-        Ok((SegmentStore { core, committer, puts, reads, compaction }, report))
+        let (compaction, clean) = Default::default();
+        Ok((SegmentStore { core, committer, puts, reads, compaction, clean }, report))
     }
 
     /// Seals the open segment and makes the index durable, so that the next start reads neither. Puts in
@@ -120,6 +121,11 @@ impl SegmentStore {
             removed += u64::from(self.compact_segment(segment, throttle).await?.removed);
         }
         Ok(removed)
+    }
+
+    /// Overwrites all that is left in the segments of the blobs that were deleted before the call.
+    pub async fn shred(&self) -> Result<(), StorageError> {
+        maintain::shred(&self.core, &self.committer, &self.compaction, &mut *self.clean.lock().await).await
     }
 
     /// Reads and verifies about `bytes_max` of blobs, from where the last step stopped; across restarts too.

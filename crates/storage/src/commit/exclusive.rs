@@ -76,6 +76,16 @@ fn remove_file(core: &Core, segment: u64) -> Result<(), StorageError> {
     core.disk.sync_dir(&core.dir).map_err(|error| core.retire(&error.to_string()))
 }
 
+/// See [`Request::Seal`](super::Request::Seal).
+pub(super) fn seal_now(core: &Core, rolls: bool) -> Result<std::ops::Range<u64>, StorageError> {
+    core.check_writable()?;
+    if rolls {
+        core.log.roll_if_used()?;
+    }
+    seal_ready(core);
+    Ok(core.log.awaiting_seal())
+}
+
 /// Seals every segment that can be. Failures leave a segment open: that costs only a scan after a crash.
 pub(super) fn seal_ready(core: &Core) {
     while core.check_writable().is_ok() {

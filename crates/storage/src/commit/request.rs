@@ -76,6 +76,9 @@ pub(crate) enum Request {
     Disown { blobs: Vec<BlobId>, reply: Reply<()> },
     /// Remove a segment that nothing needs; false if something does.
     Remove { segment: u64, reply: Reply<bool> },
+    /// Seal what can be sealed; with `rolls`, begin a new segment first. The answer is from the oldest unsealed segment up to the
+    /// one that takes records.
+    Seal { rolls: bool, reply: Reply<std::ops::Range<u64>> },
     /// Seal everything, make the index durable, and stop.
     Close { reply: Reply<()> },
 }

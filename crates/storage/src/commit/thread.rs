@@ -168,6 +168,10 @@ fn handle<'a>(
             std::mem::replace(batch, CommitBatch::new(core)).finish();
             let _ = reply.send(exclusive::remove(core, segment));
         }
+        Request::Seal { rolls, reply } => {
+            std::mem::replace(batch, CommitBatch::new(core)).finish();
+            let _ = reply.send(exclusive::seal_now(core, rolls));
+        }
         Request::Close { reply } => {
             std::mem::replace(batch, CommitBatch::new(core)).finish();
             finish_writes(core, receiver);

@@ -194,6 +194,22 @@ impl NodeStore {
         self.units.0.iter().map(Unit::store).collect()
     }
 
+    /// Does [`SegmentStore::shred`] on every disk.
+    ///
+    /// # Errors
+    /// Names a disk that could not be cleaned, and why; all others are.
+    pub async fn shred(&self) -> Result<(), String> {
+        let shredded = self.units.0.iter().map(|unit| async move {
+            match &unit.state {
+                UnitState::In(store) => {
+                    store.shred().await.map_err(|error| format!("{}: {error}", unit.path))
+                }
+                UnitState::Out(out) => Err(format!("{} is out of use: {}", unit.path, out.why)),
+            }
+        });
+        futures::future::join_all(shredded).await.into_iter().collect()
+    }
+
     /// Closes the store of each disk, as [`SegmentStore::close`] does.
     ///
     /// # Errors

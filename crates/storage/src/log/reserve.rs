@@ -57,6 +57,15 @@ impl Log {
         }
     }
 
+    /// Starts a new segment, unless the open one has no records.
+    pub(crate) fn roll_if_used(&self) -> Result<(), StorageError> {
+        let mut state = self.state();
+        match state.active.as_ref().is_some_and(|active| active.records > 0) {
+            true => self.roll(&mut state, Purpose::Move),
+            false => Ok(()),
+        }
+    }
+
     /// Starts a new segment; the open one, if any, is to be sealed.
     fn roll(&self, state: &mut LogState, purpose: Purpose) -> Result<(), StorageError> {
         let allocated = FILE_HEADER_BYTES + self.options.delete_reserve_bytes;

@@ -23,6 +23,13 @@ impl Log {
         Some(Sealable { segment: oldest.segment.clone(), data_end: oldest.data_end })
     }
 
+    /// The numbers of the full segments that are not sealed yet. The range ends at the segment that takes records.
+    pub(crate) fn awaiting_seal(&self) -> std::ops::Range<u64> {
+        let state = self.state();
+        let open = state.active.as_ref().map_or(state.next_number, |active| active.segment.number);
+        state.rolled.front().map_or(open, |oldest| oldest.segment.number)..open
+    }
+
     /// Forgets a segment that was sealed or removed.
     pub(crate) fn sealed(&self, number: u64) {
         self.state().rolled.retain(|rolled| rolled.segment.number != number);

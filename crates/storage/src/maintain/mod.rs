@@ -6,6 +6,7 @@ mod plan;
 mod progress;
 mod run;
 mod scrub;
+mod shred;
 
 pub use compact::CompactReport;
 pub use plan::SegmentFacts;
@@ -17,3 +18,4 @@ pub(crate) use plan::plan;
 pub(crate) use progress::Progress;
 pub(crate) use run::{publish, run};
 pub(crate) use scrub::scrub;
+pub(crate) use shred::{CleanSegments, shred};

@@ -98,7 +98,7 @@ pub(crate) fn read_header(file: &dyn DiskFile) -> DiskResult<Vec<u8>> {
 }
 
 /// The entries of a valid footer. They lie before the trailer that locates them, so both are fetched in one request.
-fn footer_entries(file: &dyn DiskFile, number: u64, salt: u64) -> DiskResult<Option<Vec<Entry>>> {
+pub(crate) fn footer_entries(file: &dyn DiskFile, number: u64, salt: u64) -> DiskResult<Option<Vec<Entry>>> {
     let length = file.len()?;
     file.prefetch(length.saturating_sub(TAIL_BYTES)..length);
     Ok(read_footer(&file, number, salt)?.map(|(_, entries)| entries))

@@ -11,7 +11,7 @@ mod stage;
 mod unproven;
 
 use files::{Found, Headers, find_segments};
-pub(crate) use files::{entries_of, heal_header, read_header};
+pub(crate) use files::{entries_of, footer_entries, heal_header, read_header};
 use settle::Settled;
 use stage::StagedRecords;
 

@@ -19,4 +19,5 @@ mod recovery;
 mod repair;
 mod retired;
 mod seeks;
+mod shred;
 mod support;
