@@ -6,9 +6,9 @@ use crate::command::CommandBody;
 use crate::keys;
 use crate::records::{DataRecord, GroupRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::data::{decode_entry, entry_data, first_held};
+use crate::store::data::{decode_entry, entry_data, first_held, references};
 use crate::store::load;
-use esker_types::{DataId, Timestamp};
+use esker_types::{DataId, ManifestId, Timestamp};
 use std::ops::ControlFlow;
 
 /// Garbage whose last user went before a time, oldest first.
@@ -114,5 +114,55 @@ impl QuerySpec for FindUnheld {
             }
         }
         Ok(unheld)
+    }
+}
+
+/// The numbers of the garbage entries that are not reclaimed yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetGarbageSpan {
+    /// The time by which holds expire.
+    pub now: Timestamp,
+}
+query! { GetGarbageSpan { now } = 232, level: Six, is_lookup: true }
+
+/// What [`GetGarbageSpan`] finds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GarbageSpan {
+    /// All earlier entries are reclaimed.
+    pub first: u64,
+    /// The number that the next entry will get.
+    pub next: u64,
+    /// The first one that a backup holds.
+    pub first_held: Option<u64>,
+}
+wire! { GarbageSpan { first, next, first_held } }
+
+impl QuerySpec for GetGarbageSpan {
+    type Answer = GarbageSpan;
+
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
+        let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
+        let (next, mut first) = (group.next_garbage, group.next_garbage);
+        rows.scan(&keys::garbage(group.first_garbage), &keys::garbage(next), &mut |row, value| {
+            first = decode_entry(row, value.clone()).map_or(group.first_garbage, |(number, _)| number);
+            ControlFlow::Break(())
+        })?;
+        Ok(GarbageSpan { first, next, first_held: first_held(rows, group.time.max(self.now))? })
+    }
+}
+
+/// How many versions, present or kept, use each of these manifests. One that is gone counts 1.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountReferences {
+    /// Those of a page of versions.
+    pub manifests: Vec<ManifestId>,
+}
+query! { CountReferences { manifests } = 233, level: Six }
+
+impl QuerySpec for CountReferences {
+    type Answer = Vec<u64>;
+
+    fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
+        self.manifests.iter().map(|manifest| references(rows, *manifest)).collect()
     }
 }

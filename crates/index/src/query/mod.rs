@@ -65,7 +65,7 @@ spec::queries! {
     GetVersion, ListVersions, ListCurrent,
     GetDirectoryEntry, ListDirectory, GetBucket, GetBucketSetting, ListUnfinished,
     ListUploads, ListUploadParts, GetCompletedUpload,
-    ListGarbage, ListGarbageAfter, FindUnheld,
+    ListGarbage, ListGarbageAfter, FindUnheld, GetGarbageSpan, CountReferences,
     GetTopology, GetMoves, ListRepairs, ListDeletions, GetGroupSummary, GetGroupClock, ListFutureBuckets, CountEnvelopes,
     GetIdentityChanges, ListIdentities,
     GetUsage, ListUsages, GetUsageHistory, GetAccountUsage,

@@ -3,11 +3,14 @@
 use crate::support::golden::{answer_at, pinned, query};
 use bytes::Bytes;
 use esker_index::query::{
-    Answer, BucketSetting, Detail, GetBucketSetting, GetVersion, LifecycleBucket, ListLifecycleBuckets,
-    ListUsages, Query, QueryKind, SettingKind, Usage, UsageReport,
+    Answer, BucketSetting, CountReferences, Detail, GarbageSpan, GetBucketSetting, GetGarbageSpan,
+    GetVersion, LifecycleBucket, ListLifecycleBuckets, ListUsages, Query, QueryKind, SettingKind, Usage,
+    UsageReport,
 };
 use esker_index::records::LifecycleWalk;
-use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp, VersioningState};
+use esker_types::{
+    BucketId, BucketName, FormatLevel, ManifestId, ObjectKey, Sequence, Timestamp, VersioningState,
+};
 use expect_test::expect_file;
 
 #[test]
@@ -53,6 +56,19 @@ fn the_remaining_queries_and_answers_are_golden() {
         ("answer: no batch failures", answer(Answer::ListBatchFailures(None))),
     ];
     pinned(&all, &expect_file!["../golden/level-4-queries.txt"]);
+}
+
+#[test]
+fn the_queries_of_erasing_are_golden() {
+    let (manifests, span) =
+        (vec![ManifestId::from_bytes([7; 16])], GarbageSpan { first: 2, next: 5, first_held: Some(3) });
+    let all = [
+        ("query: garbage span", query(GetGarbageSpan { now: Timestamp(9) })),
+        ("query: references", query(CountReferences { manifests })),
+        ("answer: garbage span", answer_at(FormatLevel::Six, Answer::GetGarbageSpan(span))),
+        ("answer: references", answer_at(FormatLevel::Six, Answer::CountReferences(vec![1, 4]))),
+    ];
+    pinned(&all, &expect_file!["../golden/level-6-erasing.txt"]);
 }
 
 /// The values in the golden files whose name, or whose file's name, contains `word`.
