@@ -30,7 +30,7 @@ pub use export::{RowBatches, export_rows, salvage};
 pub use network::{Departure, GroupBatches, export_from, export_moment};
 pub use node::{
     Components, Formation, GroupStatus, HistoryError, METRICS, MemberStatus, MetadataHandle, MetadataNode,
-    RaftPlane, Remedy, Role, Runtime, Settings, StartError,
+    RaftPlane, Remedy, Role, Runtime, Settings, StartError, shred_index,
 };
 pub use recovery::{Layout, Recovery, Remains, recover};
 pub use rows::StoredRows;

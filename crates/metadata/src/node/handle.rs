@@ -19,7 +19,7 @@ use tokio::task::JoinError;
 
 use crate::export::{self, RowBatches};
 use crate::network::{Peers, Registry};
-use crate::node::{Group, GroupStatus, Role, telemetry};
+use crate::node::{Group, GroupStatus, Role, shred, telemetry};
 use crate::rows::{RowsFailure, RowsView};
 
 /// How long a query may wait for a row: half of the time after which a gateway asks another node.
@@ -183,6 +183,22 @@ impl MetadataHandle {
     pub async fn snapshot(&self, group: GroupId) -> Result<(), MetadataError> {
         let triggered = self.group(group)?.raft().trigger().snapshot().await;
         triggered.map_err(|error| MetadataError::Failed(error.to_string()))
+    }
+
+    /// Removes from this node's log every entry that was acknowledged before the call.
+    ///
+    /// # Errors
+    /// The obstacle.
+    pub async fn shred_log(&self) -> Result<(), String> {
+        shred::log(&self.groups.all()).await
+    }
+
+    /// Removes from this node's index files every small object whose removal was acknowledged before the call.
+    ///
+    /// # Errors
+    /// The obstacle.
+    pub async fn shred_rows(&self) -> Result<(), String> {
+        shred::rows(&self.groups.all()).await
     }
 
     /// Waits until this replica has the row, or for [`ROW_WAIT`]. That only saves its caller from polling: the answer that follows

@@ -9,7 +9,9 @@ mod terms;
 mod view;
 mod waiters;
 
-pub(crate) use pointer::{MARK, Marks, POINTERS, Pointer, keyspace_name, keyspace_prefix, read_pointer};
+pub(crate) use pointer::{
+    KEYSPACE_PREFIX, MARK, Marks, POINTERS, Pointer, keyspace_name, keyspace_prefix, read_pointer,
+};
 pub(crate) use store::{GroupRows, RowsFailure};
 pub(crate) use stored::Spaces;
 pub use stored::StoredRows;

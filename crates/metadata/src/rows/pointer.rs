@@ -119,7 +119,10 @@ pub(crate) fn keyspace_name(group: GroupId, generation: u64) -> String {
     format!("{}{generation}", keyspace_prefix(group))
 }
 
+/// What the names of all groups' keyspaces start with.
+pub(crate) const KEYSPACE_PREFIX: &str = "sm-";
+
 /// What the names of all keyspaces of a group start with.
 pub(crate) fn keyspace_prefix(group: GroupId) -> String {
-    format!("sm-{}-", group.0)
+    format!("{KEYSPACE_PREFIX}{}-", group.0)
 }
