@@ -1,4 +1,4 @@
-"""The forms for queues, targets, rules, schedules and mirrors, by keyboard alone: as root, and as a user with one bucket.
+"""The forms for queues, targets, rules, schedules, mirrors and erasing, by keyboard alone: as root, and as a user with one bucket.
 
 Arguments: the console's address, and the S3 endpoint and the console's address of a second store with the same root keys.
 """
@@ -154,7 +154,8 @@ def sends_events(browser: Keyboard, hook: str) -> None:
     browser.sees("indexer is removed.")
     assert targets()["indexer"]["kind"] == "missing"
     browser.open("settings?bucket=photos")
-    browser.press("Remove <b>index")
+    browser.press("Remove <b>index…")
+    browser.press("Remove rule")
     browser.sees("The rule is removed.")
     assert event_rules() == before
 
@@ -166,6 +167,13 @@ def purges_and_removes_a_queue(browser: Keyboard) -> None:
 
     eventually("the queue has its events", has_all)
     browser.open("queues")
+    browser.press("Change…", "uploads")
+    send(browser, "Save queue", {"keep": "1"})
+    browser.sees("This deletes the messages that are older than 1 day")
+    assert attributes("uploads")["MessageRetentionPeriod"] == "604800"
+    send(browser, "Save queue", {"confirm": "uploads"})
+    browser.sees("uploads is changed.")
+    assert attributes("uploads")["MessageRetentionPeriod"] == "86400"
     browser.press("Purge…", "uploads")
     send(browser, "Purge queue", {"confirm": "upload"})
     browser.sees("Nothing was changed.")
@@ -243,7 +251,12 @@ def schedules_snapshots(browser: Keyboard) -> None:
     assert schedules() == [("daily", 86_400, 7, 172_800)]
     send(browser, "Save schedule", {"confirm": "daily"})
     assert schedules() == [("daily", 86_400, 7, None)]
-    browser.press("Remove", "Every 1 day")
+    browser.press("Add a schedule…")
+    send(browser, "Save schedule", {"name": "daily", "every": "2", "count": "7"})
+    browser.sees("There is a schedule daily already.")
+    browser.press("Cancel")
+    browser.press("Remove…", "Every 1 day")
+    browser.press("Remove schedule")
     assert not schedules()
 
 
@@ -315,6 +328,23 @@ def sees_an_import(browser: Keyboard) -> None:
     examine(browser, "imports")
 
 
+def erases(browser: Keyboard) -> None:
+    near.create("papers")
+    for key in ("passport", "passport-photo"):
+        s3.put_object(Bucket="papers", Key=key, Body=b"private")
+    near.ok("POST", "/papers?esker-snapshots&action=take&name=old")
+    browser.open("object?bucket=papers&key=passport")
+    browser.press("Erase…")
+    browser.sees("snapshot: old")
+    examine(browser, "erase")
+    send(browser, "Erase for good", {"confirm": "passport-photo"})
+    assert not read("/_esker/Jobs?action=list&bucket=papers")["jobs"]
+    send(browser, "Erase for good", {"confirm": "passport"})
+    browser.sees("Erase papers/passport for good")
+    browser.until(lambda: near.send("GET", "/papers--at-old/passport").status == 403)
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="papers")["Contents"]] == ["passport-photo"]
+
+
 def works_with_one_bucket(browser: Keyboard) -> None:
     def allow(name: str, actions: list[str], *resources: str) -> None:
         document = policy_of({"Effect": "Allow", "Action": actions, "Resource": resources})
@@ -334,13 +364,13 @@ def works_with_one_bucket(browser: Keyboard) -> None:
     assert not controls(browser) & {"Targets", "Mirrors", "Imports", "Add a queue…", "Change…", "Purge…", "Remove…"}
     plain = Client(browser.origin)
     plain.sign_in(keys)
-    for page in ("targets", "target?name=far", "mirrors", "mirror?bucket=lost", "imports"):
+    for page in ("targets", "target?name=far", "mirrors", "mirror?bucket=lost", "imports", "erase?bucket=photos&key=a"):
         assert plain.get(f"/ui/{page}").status == 403, page
     assert plain.post("/ui/queues?do=remove", {"name": "uploads", "confirm": "uploads"}).status == 403
     assert targets()["uploads"]["kind"] == "queue"
 
     browser.open("settings?bucket=photos")
-    assert "Replicate…" not in controls(browser)
+    assert not controls(browser) & {"Replicate…", "Erase…"}
     browser.press("Send events…")
     send(browser, "Add rule", {"to": "nowhere", "begins": "mia/", "rule": "mine"})
     browser.sees("There is no such queue or target.")
@@ -361,7 +391,7 @@ def works_with_one_bucket(browser: Keyboard) -> None:
     assert not browser.find_elements("css selector", "[name=lock-unit]")
     send(browser, "Save schedule", {"name": "hourly", "every": "1", "every-unit": "hours", "count": "24"})
     browser.sees("hourly takes a snapshot every 1 hour, and keeps 24.")
-    assert schedules() == [("hourly", 3600, 24, None)] and not controls(browser) & {"Change…", "Remove"}
+    assert schedules() == [("hourly", 3600, 24, None)] and not controls(browser) & {"Change…", "Remove…"}
 
 
 with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as server, Keyboard(sys.argv[1]) as chromium:
@@ -380,6 +410,7 @@ with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as server, Keybo
     promotes_by_force(chromium)
     promotes_as_planned(chromium)
     sees_an_import(chromium)
+    erases(chromium)
     works_with_one_bucket(chromium)
     server.shutdown()
 print("ok")

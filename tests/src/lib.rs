@@ -24,6 +24,7 @@ pub mod import;
 pub mod index_files;
 pub mod kubernetes;
 pub mod load;
+pub mod markers;
 pub mod notification;
 pub mod output;
 pub mod parallel;

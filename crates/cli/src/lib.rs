@@ -12,6 +12,7 @@ mod ca_file;
 mod changes;
 mod context;
 pub mod declaration;
+mod erase;
 mod error;
 mod follow;
 pub mod format;
@@ -122,6 +123,9 @@ pub enum Command {
     /// Establishes the buckets, users and settings that a TOML file declares
     #[command(after_help = declaration::command::HELP)]
     Apply(Box<Invocation<declaration::command::Apply>>),
+    /// Erases a key or a folder for good, also from snapshots and from the nodes' files
+    #[command(after_help = erase::HELP)]
+    Erase(Box<Invocation<erase::Erase>>),
     /// Prints the requests of all gateways as they happen, with the reason of each refusal
     #[command(after_help = trace::HELP)]
     Trace(Box<Invocation<trace::Trace>>),
@@ -153,6 +157,7 @@ impl Command {
             Command::Mirror(given) => finish(given.dispatch(host, mirror::run)),
             Command::Fork(given) => finish(given.run(host, snapshots::run_fork)),
             Command::Changes(given) => finish(given.run(host, changes::run)),
+            Command::Erase(given) => finish(given.run(host, erase::run)),
             Command::Trace(given) => finish(given.run(host, trace::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),

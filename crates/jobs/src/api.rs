@@ -84,6 +84,7 @@ impl UserJobs {
             Call::ListImports => {
                 return call.reply(&import::unfinished(&self.objects, given.get("after")).await?);
             }
+            Call::PlanErase => return call.reply(&self.stored.plan_erase(sender, given).await?),
             Call::ShowJob => self.show(sender, id()?).await?,
             Call::PauseJob => self.steer(sender, id()?, Steer::Pause).await?,
             Call::ResumeJob => self.steer(sender, id()?, Steer::Resume).await?,

@@ -34,7 +34,7 @@ use esker_cluster::{StorageNodes, ViewHandle};
 use esker_env::Load;
 use esker_objects::Objects;
 use esker_objects::jobs::RemovalLog;
-use esker_rpc::{BlobStore, Proposer};
+use esker_rpc::{AdminApi, BlobStore, Proposer};
 use esker_types::GroupId;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -78,6 +78,8 @@ pub struct UserJobComponents {
     pub sources: Arc<dyn Sources>,
     /// How deliveries reach webhooks and brokers.
     pub sinks: Arc<dyn Sinks>,
+    /// How erasing reaches the nodes. Without one, its last step waits for another process.
+    pub control: Option<Arc<dyn AdminApi>>,
     /// Slows bulk work down while clients write.
     pub load: Load,
 }
@@ -85,14 +87,14 @@ pub struct UserJobComponents {
 impl Jobs {
     /// Starts to run this process's share of the jobs that act for users.
     pub fn start_for_users(&self, components: UserJobComponents) -> UserJobs {
-        let UserJobComponents { objects, local, removal_log, sources, sinks, load } = components;
+        let UserJobComponents { objects, local, removal_log, sources, sinks, control, load } = components;
         self.share(Undo(Arc::clone(&objects)), load.clone());
         if let Some(local) = local {
             self.share(Batch::new(Arc::clone(&objects), local), load.clone());
         }
         let deliveries = Deliveries::new(Arc::clone(&objects), sinks);
         let mirrors = Mirrors::new(Arc::clone(&objects), deliveries.clone());
-        let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources, mirrors.clone());
+        let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources, mirrors.clone(), control);
         self.share(stored.clone(), load.clone());
         self.share(deliveries.clone(), load.clone());
         self.share(mirrors.clone(), load);

@@ -47,7 +47,7 @@ pub(crate) struct BackgroundWork {
     jobs: Jobs,
     /// Compaction and scrubbing of this node's disks.
     maintenance: TaskTracker,
-    stop: CancellationToken,
+    pub(crate) stop: CancellationToken,
 }
 
 impl BackgroundWork {
@@ -127,11 +127,16 @@ async fn watch_room(node: NodeId, liveness: Arc<Liveness>, storage: Arc<NodeStor
 }
 
 /// Runs the jobs that act for users beside a gateway, until `stop` is cancelled.
-pub fn start_user_jobs(gateway: &Gateway, load: Load, stop: &CancellationToken) {
+pub fn start_user_jobs(
+    gateway: &Gateway,
+    control: Option<Arc<dyn esker_rpc::AdminApi>>,
+    load: Load,
+    stop: &CancellationToken,
+) {
     let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
     let (removal_log, sources) = (gateway.removal_log(), Arc::new(HttpSources));
     let sinks = Arc::new(NetworkSinks(Arc::clone(&objects.clock)));
-    let components = UserJobComponents { objects, local, removal_log, sources, sinks, load };
+    let components = UserJobComponents { objects, local, removal_log, sources, sinks, control, load };
     let jobs = Jobs::new(stop);
     gateway.serve_jobs(Arc::new(jobs.start_for_users(components)));
     // A gateway that stops waits for these tasks, among which are the removals that jobs have under way.

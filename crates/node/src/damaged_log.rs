@@ -18,7 +18,7 @@ use esker_types::GroupId;
 use esker_wal::Wal;
 use std::path::{Path, PathBuf};
 
-fn aside(dir: &DataDir) -> PathBuf {
+pub(crate) fn aside(dir: &DataDir) -> PathBuf {
     dir.wal().join("damaged")
 }
 

@@ -42,6 +42,7 @@ mod replica_host;
 mod replica_keeper;
 pub mod root;
 pub mod settings;
+mod shredder;
 pub mod stand_in;
 pub mod start_error;
 pub mod start_file;

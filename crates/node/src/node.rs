@@ -20,6 +20,7 @@ use crate::replica_host::{self, ReplicaHost, Stores};
 use crate::replica_keeper::ReplicaKeeper;
 use crate::root::{Agreement, OwnKeys, RootRow, Settling};
 use crate::settings::Settings;
+use crate::shredder::{Files, Shredder};
 use crate::start_error::StartError;
 use crate::stop::{Dismissal, Ends};
 use crate::unjoined_node::UnjoinedNode;
@@ -145,7 +146,9 @@ impl Node {
 
     /// Begins to answer operators and other nodes as a member.
     fn serve_control(&mut self, nodes: Arc<StorageNodes>, keeper: Arc<KeyKeeper>, proposals: Proposals) {
-        let Node { host, unjoined_node, engine, access, blobs, rivals, background, root_keys, .. } = self;
+        let Node {
+            host, unjoined_node, engine, access, blobs, rivals, background, root_keys, storage, ..
+        } = self;
         let ReplicaHost { settings, world, settled, .. } = &**host;
         let liveness = background.background.liveness();
         let census = Census { proposer: access.proposer(world), nodes: nodes.clone(), liveness };
@@ -162,7 +165,11 @@ impl Node {
             address_book: unjoined_node.address_book.clone(),
             space: SpaceWatch::new(world, unjoined_node.dir.path(), settings.free_space()),
         });
+        let (storage, background_of_node) =
+            (storage.as_ref().map(Arc::downgrade), background.background.clone());
+        let files = Files { host: Arc::downgrade(host), storage, background: background_of_node };
         unjoined_node.control.become_member(Member {
+            shredder: Shredder::new(files, background.stop.clone()),
             backups: Arc::new(BackupService {
                 cluster: settled.cluster,
                 proposer: access.proposer(world),

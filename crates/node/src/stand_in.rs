@@ -64,7 +64,7 @@ impl StandIn {
             self.starting.cancel();
             let listeners = Listeners { s3: self.listener, console: None, websites: None };
             let gateway = Gateway::new(components, self.gateway);
-            crate::background::start_user_jobs(&gateway, access.load(&self.world), &started);
+            crate::background::start_user_jobs(&gateway, None, access.load(&self.world), &started);
             gateway.run(listeners, started).await;
         }
         // Its tasks only read, and end with the process at the latest.

@@ -136,6 +136,11 @@ impl Objects {
         }
     }
 
+    /// The replicas and shards, for a job that collects garbage.
+    pub fn blobs(&self) -> Arc<dyn BlobStore> {
+        Arc::clone(&self.data.storage)
+    }
+
     /// The first account.
     pub fn first_account(&self) -> Arc<Account> {
         self.identities.first_account()

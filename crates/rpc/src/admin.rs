@@ -3,7 +3,7 @@
 use crate::storage::BlobInfo;
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_types::{BlobId, ByteRange, ErasureMode, GroupId, NodeId};
+use esker_types::{BlobId, ByteRange, ErasureMode, GroupId, NodeId, Timestamp};
 use futures::stream::BoxStream;
 use std::num::{NonZeroU8, NonZeroU64};
 use std::time::Duration;
@@ -34,6 +34,8 @@ pub enum AdminRequest {
     MetricHistory(NodeId),
     /// A poll of the live trace at all gateways, as JSON.
     Trace(String),
+    /// Has every node remove deleted data from its files, and says which are not done. Only this process's jobs ask.
+    Shred(ShredTicket),
     /// Has the empty node at an address, which waits for it, join this node's cluster.
     Add(String),
     /// Begins to move a node's data and votes away.
@@ -58,6 +60,17 @@ pub enum AdminRequest {
     Disks(DisksRequest),
     /// Shows or changes erasure coding.
     Erasure(ErasureRequest),
+}
+
+/// Identifies the job for which nodes remove deleted data from their files. A node covers what was deleted before it first saw this.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ShredTicket {
+    /// The job's number.
+    pub job: u32,
+    /// When it had removed the versions. Uploads that began later don't concern it.
+    pub began: Timestamp,
+    /// The first of its two passes waits for earlier uploads to end, so that the last finds all their data deleted.
+    pub is_last: bool,
 }
 
 /// The reply to an [`AdminRequest`] that has no result.

@@ -1,6 +1,6 @@
 //! What nodes ask one another to form a cluster and to join it.
 
-use crate::admin::{AdminApi, ControlError};
+use crate::admin::{AdminApi, ControlError, ShredTicket};
 use async_trait::async_trait;
 use esker_types::{ClusterId, FormatLevel, GroupId, NodeId, NodeInfo};
 use std::fmt;
@@ -89,6 +89,11 @@ pub trait Control: AdminApi {
 
     /// Answers [a poll](crate::AdminRequest::Trace) for the gateway of this node's process. Asks nobody.
     async fn trace(&self, _: String) -> Result<String, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
+
+    /// Starts or continues [shredding](crate::AdminRequest::Shred) on this node, if it is the named one. The reply is its state, as JSON.
+    async fn shred(&self, _: NodeId, _: ShredTicket) -> Result<String, ControlError> {
         Err(ControlError::Refused("this node can't do that".to_owned()))
     }
 

@@ -21,7 +21,7 @@ pub mod transport;
 
 pub use admin::{
     AdminApi, AdminRequest, BackupReply, BackupRequest, ControlError, DataLoss, DisksRequest, EMPTY_REPLY,
-    ErasureChange, ErasureRequest, LossStep, RootKeysRequest, SettingsChange,
+    ErasureChange, ErasureRequest, LossStep, RootKeysRequest, SettingsChange, ShredTicket,
 };
 pub use blobs::{
     BlobCheck, BlobStore, Patience, PutHint, StoredBlob, StripeCondition, UNREADABLE_BLOBS_TOTAL,

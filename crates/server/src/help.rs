@@ -16,6 +16,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
             "history",
             "snapshot",
             "fork",
+            "erase",
             "mirror",
             "changes",
             "reader",

@@ -291,7 +291,12 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
             components,
             esker_gateway::Settings { ports, website_port, ..gateway_settings(settings, cluster, tls) },
         );
-        esker_node::background::start_user_jobs(&gateway, backend.load, &ways.stop);
+        esker_node::background::start_user_jobs(
+            &gateway,
+            Some(backend.control.clone()),
+            backend.load,
+            &ways.stop,
+        );
         let ports = (address.port(), website_port);
         console_ports.open_pages(gateway.local_client(), ports, settings, &world);
         let root = RootAccess::to(&gateway);

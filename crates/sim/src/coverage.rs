@@ -67,6 +67,8 @@ const REQUIRED: &[&str] = &[
     "later version left by a job",
     "deleted object read from a snapshot",
     "snapshot forked",
+    "folder erased",
+    "crash while shredding",
     "object copied",
     "coded on arrival",
     "shards of an upload discarded",

@@ -8,6 +8,7 @@ use crate::invariants::{EqualStates, Invariants};
 use crate::liveness::{self, End};
 use crate::mutants::Mutant;
 use crate::rescue::{Rescue, judge, restore, salvage};
+use crate::scenarios::erasing;
 use crate::world::coding::Hardship;
 use crate::world::gateway::reach;
 use crate::world::operator::Operator;
@@ -29,6 +30,8 @@ const FORM_LIMIT: Duration = Duration::from_secs(60);
 /// Clients go on for so long after the last fault, and have so long to end.
 const CALM: Duration = Duration::from_secs(3);
 const END_LIMIT: Duration = Duration::from_secs(90);
+/// Erasing waits twice for garbage to become a minute old, and for orphans.
+const ERASE_LIMIT: Duration = Duration::from_secs(240);
 /// A silent node's shards are rebuilt, and the node is given up, within this time.
 const LOST_LIMIT: Duration = Duration::from_secs(150);
 /// So often an operator looks for nodes that were given up.
@@ -100,6 +103,8 @@ struct Run {
     replace_due: Option<Duration>,
     /// For saving and restoring, which thus change nothing else of a seed.
     rescue_random: SeededRandom,
+    /// The same for crashes while nodes shred.
+    erasing_random: SeededRandom,
 }
 
 impl Run {
@@ -109,6 +114,7 @@ impl Run {
             invariants: Invariants::default(),
             replace_due: None,
             rescue_random: SeededRandom::new(!seed),
+            erasing_random: SeededRandom::new(seed.rotate_left(32)),
         }
     }
 
@@ -140,9 +146,11 @@ impl Run {
         if random.chance(2, 3) && trouble.can_spare_a_disk(&self.cluster) {
             self.replace_node(random)?;
         }
-        self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)
+        let limit = if self.cluster.scale.features.erasing { END_LIMIT + ERASE_LIMIT } else { END_LIMIT };
+        self.until(limit, "all clients and jobs have ended", Cluster::is_done)
             .map_err(|error| format!("{error}; left are {}", self.cluster.unfinished()))?;
         self.until(LOST_LIMIT, "every machine has a node that takes part", Cluster::is_complete)?;
+        erasing::check_disks(&self.cluster)?;
         self.audit()?;
         self.check_final_rows()?;
         esker_checker::check(&self.cluster.oracle.history()).map_err(|error| error.to_string())
@@ -238,6 +246,7 @@ impl Run {
 
     fn step(&mut self) -> Result<(), String> {
         self.cluster.step()?;
+        erasing::interrupt(&mut self.cluster, &self.erasing_random);
         if self.replace_due.is_some_and(|due| due <= self.cluster.elapsed()) {
             self.replace_due = Some(self.cluster.elapsed() + REPLACE_INTERVAL);
             self.cluster.replace_lost();

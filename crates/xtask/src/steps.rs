@@ -22,7 +22,7 @@ const PARTITIONS: &str = "partitions::";
 const KUBERNETES: &str = "kubernetes::";
 
 /// Tests that spend most of their time waiting for the product's timeouts, by their programs. They have a step of their own.
-const WAITING_SCENARIOS: [&str; 2] = ["collect::", "reclaim::"];
+const WAITING_SCENARIOS: [&str; 3] = ["collect::", "erase::", "reclaim::"];
 const WAITING_FAULTS: [&str; 2] = ["abandoned::", "backup_bucket::a_backup_to_a_bucket_that_stalls"];
 
 /// Steps that only compute, and don't depend on the clock. They run at the lowest priority beside the steps that follow them,
@@ -251,9 +251,9 @@ fn documentation(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
 /// Simulated clusters in which things fail. The seeds are fixed, so that neither result nor time depends on chance.
 fn simulation(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let (seeds, coverage) = match context.length {
-        // One round of all features, a seed with the events of coding that the round misses, one that upgrades further groups,
-        // and one with starts that apply a file.
-        Length::Short => ("0..14,35..36,206..207,219..220".to_owned(), "common"),
+        // One round of all features, a seed that erases, one with the events of coding that the round misses, one that upgrades
+        // further groups, and one with starts that apply a file.
+        Length::Short => ("0..14,20..21,35..36,206..207,219..220".to_owned(), "common"),
         Length::Long => (format!("{:?}", part.seeds(5000)), "all"),
     };
     let mut simulator = Command::new(context.build()?.program("esker-sim")?);
@@ -266,14 +266,14 @@ fn fuzzing(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
     fuzz::run(context.workspace, context.build()?.program("driver")?, &fuzz::FuzzArgs::brief())
 }
 
-/// Garbage collection, reclamation of space, and a backup that stalls.
+/// Garbage collection, erasing, reclamation of space, and a backup that stalls.
 fn end_to_end_waits(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
-    let run_only = |target: &str, threads: &str, names: [&str; 2]| {
-        end_to_end(context, part, target, &[threads, names[0], names[1]], &[])
+    let run_only = |target: &str, threads: &str, names: &[&str]| {
+        end_to_end(context, part, target, &[&[threads], names].concat(), &[])
     };
     std::thread::scope(|scope| {
-        let faults = scope.spawn(|| run_only("test faults", "--test-threads=1", WAITING_FAULTS));
-        let scenarios = run_only("test scenarios", "--test-threads=2", WAITING_SCENARIOS);
+        let faults = scope.spawn(|| run_only("test faults", "--test-threads=1", &WAITING_FAULTS));
+        let scenarios = run_only("test scenarios", "--test-threads=7", &WAITING_SCENARIOS);
         scenarios.and(faults.join().expect("steps don't panic"))
     })
 }

@@ -17,6 +17,7 @@ mod damage;
 mod devices;
 mod disk_nodes;
 mod disks;
+mod erasing;
 mod freezes;
 mod full_index;
 mod groups;

@@ -110,6 +110,7 @@ fn every_command_prints_one_json_document() {
         history,
         changes,
         super::snapshots::commands,
+        super::erase::commands,
         targets,
         super::mirrors::commands,
         lifecycle,

@@ -29,6 +29,7 @@ mod emptying;
 mod encodings;
 mod encryption;
 mod engine_sled;
+mod erase;
 mod findings;
 mod floods;
 mod given_keys;

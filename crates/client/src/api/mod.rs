@@ -6,6 +6,7 @@
 //! it always has.
 
 pub mod cluster;
+pub mod erase;
 pub mod feed;
 pub mod import;
 pub mod jobs;

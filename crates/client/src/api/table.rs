@@ -5,6 +5,7 @@ use super::cluster::erasure::{Erasure, Plan};
 use super::cluster::groups::Groups;
 use super::cluster::status::{ServerDisk, Status};
 use super::cluster::{AddedNode, root_keys, upgrade::Upgrade};
+use super::erase::ErasePlan;
 use super::import::{ImportPage, ImportStatus};
 use super::jobs::{Job, JobPage};
 use super::mirrors::{Dismissed, Mirror, MirrorList, SourceBuckets};
@@ -115,12 +116,16 @@ calls! {
         ImportOrigin: GET "Jobs?action=origin" "bucket" -> ImportStatus, Lenient, Any(&[Import]), One;
         /// Lists the buckets whose import is unfinished.
         ListImports: GET "Jobs?action=imports" "[after]" -> ImportPage, Strict, Any(&[Import, GetStatus]), One;
+        /// Lists all that holds data of a key, or of a folder if `key` ends with a slash.
+        PlanErase: GET "Jobs?action=plan-erase" "bucket key" -> ErasePlan, Strict, Any(&[EraseData]), Six;
         /// Encrypts a bucket's unencrypted versions.
         StartEncrypt: POST "Jobs?action=start&kind=encrypt" "bucket" -> Job, Strict, Any(&[EncryptBucket]), Five;
         /// Moves SSE-S3 objects, or all that need the key `from`, to the active key.
         StartRewrap: POST "Jobs?action=start&kind=rewrap" "[from]" -> Job, Strict, Any(&[RewrapEnvelopes]), Five;
         /// Removes all versions in a bucket, or under a prefix.
         StartEmpty: POST "Jobs?action=start&kind=empty" "bucket [prefix]" -> Job, Strict, ByResource, Five;
+        /// Erases a key or a folder, also from snapshots and from the nodes' files. MFA delete takes the header `x-amz-mfa`.
+        StartErase: POST "Jobs?action=start&kind=erase" "bucket key" -> Job, Strict, Any(&[EraseData]), Six;
         /// Reads stored data, and repairs what is damaged.
         StartVerify: POST "Jobs?action=start&kind=verify" "[bucket]" -> Job, Strict, Any(&[VerifyData]), Five;
         /// Creates `bucket` as a fork of another.

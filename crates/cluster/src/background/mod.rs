@@ -25,6 +25,7 @@ mod report;
 mod settings;
 mod shard_repair;
 mod status;
+mod strays;
 mod surplus;
 mod targets;
 mod task_context;
@@ -36,6 +37,7 @@ pub use deletions::settle_deletions;
 pub use liveness::{Liveness, NodeLiveness, under_replicated_groups, unwritable_groups};
 pub use settings::BackgroundSettings;
 pub use status::BackgroundStatus;
+pub use strays::Stray;
 pub use unreadable::report_unreadable;
 
 use crate::damage::Damage;
@@ -88,6 +90,8 @@ impl fmt::Debug for BackgroundComponents {
 /// The background work of a process while it runs.
 pub struct Background {
     own: Option<NodeId>,
+    /// Gone once the tasks have stopped, and without the storage role.
+    context: std::sync::Weak<TaskContext>,
     views: ViewHandle,
     liveness: Arc<Liveness>,
     counters: Arc<Counters>,
@@ -109,7 +113,8 @@ impl Background {
         stop: &CancellationToken,
     ) -> Background {
         let BackgroundComponents { proposer, views, nodes, damage, load, is_voter } = components;
-        let background = Background {
+        let mut background = Background {
+            context: std::sync::Weak::new(),
             own: nodes.own().map(|own| own.node),
             views: views.clone(),
             liveness: Arc::default(),
@@ -138,6 +143,7 @@ impl Background {
                 counters: Arc::clone(&background.counters),
                 settings,
             });
+            background.context = Arc::downgrade(&context);
             background.spawn_own(stop, &context, damage);
             let worker: Arc<dyn StripeWorker> = Arc::new(WorkerService { context, stop: stop.clone() });
             own.worker.fill(&worker);
@@ -200,6 +206,20 @@ impl Background {
     /// its disks would otherwise overwrite in turn.
     pub fn set_owns_gauges(&self, owns: bool) {
         self.owns_gauges.send_replace(owns);
+    }
+
+    /// The first data on this node, after the blob `after`, that no row holds although its upload began before a time. Carries
+    /// out deferred deletions first, and deletes the orphans that it meets.
+    ///
+    /// # Errors
+    /// The index or the store failed, or the node has no store or is stopping.
+    pub async fn find_stray(
+        &self,
+        before: esker_types::Timestamp,
+        after: Option<esker_types::BlobId>,
+    ) -> Result<Option<Stray>, crate::Interrupted> {
+        let stopped = || esker_rpc::StorageError::Unavailable("it is stopping".to_owned());
+        self.context.upgrade().ok_or_else(stopped)?.find_stray(before, after).await
     }
 
     /// Waits until all tasks have stopped.

@@ -45,7 +45,7 @@ pub(super) async fn run(context: &TaskContext) {
 }
 
 impl TaskContext {
-    fn orphan_age_ms(&self) -> u64 {
+    pub(super) fn orphan_age_ms(&self) -> u64 {
         u64::try_from(self.settings.orphan_age.as_millis()).unwrap_or(u64::MAX)
     }
 

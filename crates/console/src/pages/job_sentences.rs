@@ -9,6 +9,7 @@ pub(super) fn task(job: &Job) -> String {
     match job.kind.as_str() {
         "undo" => format!("Restore {subject} to an earlier moment"),
         "empty" => format!("Remove all versions in {subject}"),
+        "erase" => format!("Erase {subject} for good"),
         "encrypt" => format!("Encrypt {subject}"),
         "rewrap" => "Move objects to the active encryption key".to_owned(),
         "verify" if bucket.is_empty() => "Verify the data of all buckets".to_owned(),

@@ -7,6 +7,7 @@ mod cluster;
 mod compare;
 mod connections;
 mod deletion;
+mod erase;
 mod frame;
 mod job_list;
 mod job_sentences;
@@ -103,6 +104,7 @@ async fn show(name: &str, cx: &Context<'_>) -> Result<Page> {
         "object" => object::show(cx).await,
         "compare" => compare::show(cx).await,
         "restore" => restore::show(cx).await,
+        "erase" => erase::show(cx).await,
         "undo" if cx.params.has("bucket") => jobs::list(cx).await,
         "jobs" | "undo" => job_list::show(cx).await,
         "job" => jobs::show(cx).await,
@@ -134,6 +136,7 @@ async fn change(name: &str, cx: &Context<'_>) -> Result<Outcome> {
         "browse" => browse::change(cx, action).await,
         "object" => object::change(cx, action).await,
         "restore" => restore::start(cx).await,
+        "erase" => erase::start(cx).await,
         "snapshots" => snapshots::change(cx, action).await,
         "jobs" => job_list::change(cx, action).await,
         "job" => jobs::change(cx, action).await,

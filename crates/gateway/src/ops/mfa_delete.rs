@@ -1,10 +1,9 @@
 //! MFA delete: codes that requests bring, each of which the whole cluster accepts for one thing only (object-api 13-18).
 
 use super::OpContext;
-use esker_access::Principal;
 use esker_index::command::{CommandBody, Guard};
 use esker_objects::refusal::needs_mfa_code;
-use esker_s3::{ErrorCode, S3Error};
+use esker_s3::S3Error;
 
 /// Whether a request's code was accepted, and is used up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,23 +34,8 @@ pub(super) async fn accept(
     proof: Option<&str>,
     purpose: &[u8],
 ) -> Result<MfaCode, S3Error> {
-    let (core, principal) = (cx.core, cx.allowed.principal());
     let proof = proof.ok_or_else(needs_mfa_code)?;
-    let is_owner = match principal {
-        Principal::Root(account) => cx.allowed.owner().is_some_and(|owner| owner.id == account.id),
-        _ => false,
-    };
-    if !is_owner {
-        let message = "Only the root of the bucket's account can use MFA delete.";
-        return Err(S3Error::message(ErrorCode::AccessDenied, message));
-    }
-    core.throttle.mfa_code(&principal.user_id())?;
-    let key = core.identities.key()?;
-    let used = core.identities.update(|directory| {
-        match directory.use_mfa_code(&key, principal, proof, purpose, core.now()) {
-            Some(changes) => (Ok(MfaCode::Accepted), changes),
-            None => (Err(needs_mfa_code()), Vec::new()),
-        }
-    });
-    used.await?
+    cx.allowed.may_give_mfa_code()?;
+    cx.core.throttle.mfa_code(&cx.allowed.principal().user_id())?;
+    cx.allowed.use_mfa_code(Some(proof), purpose).await.map(|()| MfaCode::Accepted)
 }

@@ -50,6 +50,9 @@ impl S3Service {
             Area::Cluster => operator::answer(&self.core, self.control.as_deref(), call, query).await,
             Area::Jobs | Area::Targets | Area::Mirrors => {
                 let jobs = self.core.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
+                if sender.mfa_proof().is_some() {
+                    self.core.throttle.mfa_code(&sender.caller.principal.user_id())?;
+                }
                 Ok(json(StatusCode::OK, jobs.answer(&sender, call, &query, &body).await?))
             }
             Area::MirrorSource => self.serve_mirror(arrival, &sender, &body).await,

@@ -40,6 +40,8 @@ fn is_denied(row: &Row, reply: &Reply) -> bool {
 /// Gives anna the permission that the row names, and no other if possible.
 async fn allow(world: &World, row: &Row) {
     let action = match row.permission {
+        // It also takes the right to delete.
+        _ if matches!(row.call, Call::PlanErase | Call::StartErase) => "*",
         Permission::Any(actions) => actions[0].text(),
         Permission::ByResource if row.area == Area::MirrorSource => "esker:MirrorBucket",
         Permission::ByResource | Permission::Root(_) => "*",
@@ -158,7 +160,7 @@ async fn every_call_that_waits_for_a_body_is_decided_after_it() {
 #[tokio::test]
 async fn a_wrong_action_or_kind_gets_the_released_error() {
     let world = Scene::new().await.world;
-    let kinds = "The kind must be one of encrypt, rewrap, empty, verify, fork, mirror-verify, import-copy, \
+    let kinds = "The kind must be one of encrypt, rewrap, empty, erase, verify, fork, mirror-verify, import-copy, \
                  import-verify, import-finish.";
     let jobs = "The action must be list, show, origin or imports with GET, or start, pause, resume or cancel with POST.";
     let targets = "The action must be list with GET, or add, check, test, skip or remove with POST.";

@@ -88,7 +88,7 @@ impl Garbage {
     }
 
     /// Collects until nothing is left, or until too many batches wait. The error is that of the last one that waits.
-    async fn collect(&mut self) -> Result<(), Interrupted> {
+    pub(crate) async fn collect(&mut self) -> Result<(), Interrupted> {
         let (before, limit) = (self.ago(self.grace), ENTRIES_PER_PAGE);
         let (mut after, mut counted, mut waiting) = (self.resume, 0, None);
         'pages: loop {

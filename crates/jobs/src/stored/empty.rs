@@ -34,6 +34,9 @@ use std::sync::Arc;
 const VERSIONS_PER_STEP: usize = 10 * CommandBody::REMOVALS_PROPOSED_MAX;
 const UPLOADS_PER_STEP: usize = 100;
 
+/// The parameter that says that a job was started with a code for MFA delete.
+pub(super) const MFA: &str = "_mfa";
+
 pub(super) struct Empty;
 
 /// The keys that a step had to leave, each with the reason.
@@ -116,17 +119,8 @@ impl Kind for Empty {
             };
             let position =
                 job.position()?.unwrap_or_else(|| Position::start(job.parameter("bucket"), List::Noncurrent));
-            let bucket = position.bucket_name()?;
-            let step = Emptying {
-                jobs,
-                job,
-                allowed: allowed.as_ref(),
-                bucket: &bucket,
-                route: job.route()?,
-                remover: jobs.remover(job)?,
-                requester: creator.requester(None),
-                is_first_pass: position.list == List::Noncurrent,
-            };
+            let step =
+                Emptying::new(jobs, job, creator, allowed.as_ref(), position.list == List::Noncurrent)?;
             let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
             let ((commands, failures), next) = if position.list == List::Uploads {
                 if let Some(allowed) = &allowed {
@@ -167,7 +161,7 @@ fn may_empty_filling(sender: &Sender<'_>) -> Result<(), S3Error> {
 }
 
 /// Refuses a sender who may list the prefix, but not have it emptied.
-fn may_start(allowed: &Allowed<'_>, prefix: &str) -> Result<(), S3Error> {
+pub(super) fn may_start(allowed: &Allowed<'_>, prefix: &str) -> Result<(), S3Error> {
     // For other accounts, each removal can depend on the version's ACL, which a command for many can't check again.
     if allowed.account().map(|account| account.id) != allowed.owner().map(|account| account.id) {
         let message = "Only users of the bucket's account can start or resume this job.";
@@ -186,12 +180,12 @@ async fn admit<'a>(sender: &Sender<'a>, job: &Stored) -> Result<Allowed<'a>, S3E
 }
 
 /// One step of a job. Its methods return how many commands they proposed, and what they had to leave.
-struct Emptying<'a> {
+pub(super) struct Emptying<'a> {
     jobs: &'a StoredJobs,
     job: &'a Stored,
     /// None in a filling bucket.
     allowed: Option<&'a Allowed<'a>>,
-    bucket: &'a BucketName,
+    bucket: BucketName,
     route: Route,
     remover: Arc<Remover>,
     /// Names the job's creator in the change feed.
@@ -200,13 +194,37 @@ struct Emptying<'a> {
     is_first_pass: bool,
 }
 
-impl Emptying<'_> {
-    fn guarded(&self, command: CommandBody, changed: u64) -> CommandBody {
-        let command = self.job.guarded(command, changed);
+impl<'a> Emptying<'a> {
+    pub(super) fn new(
+        jobs: &'a StoredJobs,
+        job: &'a Stored,
+        creator: &Sender<'_>,
+        allowed: Option<&'a Allowed<'a>>,
+        is_first_pass: bool,
+    ) -> Result<Emptying<'a>, S3Error> {
+        let (bucket, route, remover) =
+            (bucket_name(job.parameter("bucket"))?, job.route()?, jobs.remover(job)?);
+        Ok(Emptying {
+            jobs,
+            job,
+            allowed,
+            bucket,
+            route,
+            remover,
+            requester: creator.requester(None),
+            is_first_pass,
+        })
+    }
+
+    pub(super) fn guarded(&self, command: CommandBody, changed: u64) -> CommandBody {
+        let mut command = self.job.guarded(command, changed);
+        if self.job.parameters.contains_key(MFA) {
+            command = command.with(Guard::MfaVerified);
+        }
         if is_filling(self.job) { command.with(Guard::Filler) } else { command }
     }
 
-    async fn remove(&self, versions: Vec<VersionEntry>) -> Result<(u64, Failures), S3Error> {
+    pub(super) async fn remove(&self, versions: Vec<VersionEntry>) -> Result<(u64, Failures), S3Error> {
         let newest = Sequence(self.job.parameter("sequence").parse().map_err(|_| ErrorCode::InternalError)?);
         let (mut permitted, mut failures) = (Vec::new(), Vec::new());
         for VersionEntry { key, sequence, record, .. } in versions {
@@ -221,7 +239,7 @@ impl Emptying<'_> {
             }
             match allowed.may_at_once(
                 Action::DeleteObjectVersion,
-                self.bucket,
+                &self.bucket,
                 &version.key,
                 Some(&version.id),
             ) {
@@ -275,7 +293,7 @@ impl Emptying<'_> {
         S3Error::message(ErrorCode::AccessDenied, message)
     }
 
-    async fn abort(
+    pub(super) async fn abort(
         &self,
         creator: &Sender<'_>,
         uploads: Vec<UploadEntry>,

@@ -4,6 +4,7 @@
 mod api;
 mod empty;
 mod encrypt;
+mod erase;
 mod fillers;
 mod fork;
 mod import;
@@ -17,6 +18,7 @@ use crate::mirrors::Mirrors;
 use crate::remover::Remover;
 use crate::request::{Steer, bucket_name};
 use bytes::Bytes;
+use esker_client::api::erase::ERASE;
 use esker_client::api::import::{COPY, FINISH, VERIFY};
 use esker_client::api::mirrors;
 use esker_index::command::{ChangeJob, CommandBody, Guard, JobStep, StepEnd};
@@ -30,6 +32,7 @@ use esker_objects::metadata::MetadataClient;
 use esker_objects::refusal::s3_error;
 use esker_objects::route::Route;
 use esker_objects::walk::Position;
+use esker_rpc::AdminApi;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
@@ -45,6 +48,7 @@ const KINDS: &[(&str, &dyn Kind)] = &[
     ("encrypt", &encrypt::Encrypt),
     ("rewrap", &rewrap::Rewrap),
     ("empty", &empty::Empty),
+    (ERASE, &erase::Erase),
     ("verify", &verify::Verify),
     (ForkRecord::JOB_KIND, &fork::Fork),
     (mirrors::VERIFY, &mirror_verify::MirrorVerify),
@@ -204,6 +208,7 @@ pub(crate) struct StoredJobs {
     removal_log: Option<Arc<dyn RemovalLog>>,
     sources: Arc<dyn Sources>,
     mirrors: Mirrors,
+    control: Option<Arc<dyn AdminApi>>,
     /// How many commands this node's imports, and the rows of all its stored jobs, have taken.
     proposed: Arc<AtomicU64>,
     handovers: broadcast::Sender<(GroupId, JobId)>,
@@ -218,12 +223,14 @@ impl StoredJobs {
         removal_log: Option<Arc<dyn RemovalLog>>,
         sources: Arc<dyn Sources>,
         mirrors: Mirrors,
+        control: Option<Arc<dyn AdminApi>>,
     ) -> StoredJobs {
         StoredJobs {
             objects,
             removal_log,
             sources,
             mirrors,
+            control,
             proposed: Arc::default(),
             handovers: broadcast::Sender::new(JobRecord::UNFINISHED_MAX),
             starting: Arc::default(),

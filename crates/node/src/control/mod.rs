@@ -23,6 +23,7 @@ mod roll_call;
 mod root_keys;
 mod shards;
 mod sharing;
+mod shred;
 mod stakes;
 #[cfg(test)]
 mod testing;

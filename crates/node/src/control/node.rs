@@ -14,6 +14,7 @@ use crate::identity_key::KeyKeeper;
 use crate::open_stores::{Render, World};
 use crate::proposals::Proposals;
 use crate::root::RootRow;
+use crate::shredder::Shredder;
 use async_trait::async_trait;
 use esker_client::api::cluster::{AddedNode, kinds};
 use esker_cluster::stripe::{Census, Dependents, current_report};
@@ -24,7 +25,7 @@ use esker_index::query::ErasureStatus;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
     AdminApi, AdminRequest, BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest,
-    EMPTY_REPLY, Formation, Hello, IdentityKeyBytes, JoinStage, SettingsChange,
+    EMPTY_REPLY, Formation, Hello, IdentityKeyBytes, JoinStage, SettingsChange, ShredTicket,
 };
 use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo, NodeState};
 use std::sync::{Arc, OnceLock};
@@ -53,6 +54,7 @@ pub(crate) struct Member {
     pub(crate) identity_key: Arc<KeyKeeper>,
     pub(crate) root_keys: RootRow,
     pub(crate) plain_calls: PlainCalls,
+    pub(crate) shredder: Shredder,
 }
 
 /// Does what other nodes and operators ask.
@@ -283,6 +285,10 @@ impl Control for NodeControl {
         self.trace_own(&poll)
     }
 
+    async fn shred(&self, node: NodeId, ticket: ShredTicket) -> Result<String, ControlError> {
+        self.shred_own(node, ticket)
+    }
+
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {
         let member = self.member()?;
         if !member.plain_calls.are_over() {
@@ -300,6 +306,7 @@ impl AdminApi for NodeControl {
             AdminRequest::Status => self.collect_status().await,
             AdminRequest::MetricHistory(node) => self.metric_history(node).await,
             AdminRequest::Trace(poll) => self.trace_all(&poll).await,
+            AdminRequest::Shred(ticket) => self.shred_all(ticket).await,
             AdminRequest::Add(address) => json(&AddedNode { node: self.add(address).await?.to_string() }),
             AdminRequest::Drain(node) => self.drain(node).await.map(empty),
             AdminRequest::Undrain(node) => self.undrain(node).await.map(empty),

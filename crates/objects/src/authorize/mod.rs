@@ -15,6 +15,7 @@ mod given;
 mod guard;
 mod imported;
 mod listed;
+mod mfa;
 mod mirrors;
 mod operations;
 mod origin;

@@ -93,6 +93,15 @@ impl MetadataClient {
         Q::take_answer(self.query(group, query.into()).await?).ok_or_else(|| unanswered(group))
     }
 
+    /// The same groups without retries, for code that the cluster's own jobs share.
+    pub fn proposer(&self) -> esker_rpc::Proposer {
+        esker_rpc::Proposer::new(
+            Arc::clone(&self.metadata),
+            Arc::clone(&self.clock),
+            Arc::clone(&self.random),
+        )
+    }
+
     /// The time by which a group's data expires. It leaves out unconfirmed jumps of the clock.
     pub async fn expiry_time(&self, group: GroupId) -> Result<Timestamp, S3Error> {
         let (now, reading) = (self.clock.now(), self.clock.local_now());

@@ -7,6 +7,7 @@
 pub mod delivery;
 pub mod emptying;
 pub mod encryption;
+pub mod erasing;
 pub mod erasure;
 pub mod expiry;
 pub mod feed;
@@ -52,6 +53,7 @@ pub async fn run(host: &Gateway, Reach { session, s3, .. }: &Reach) {
         (features.rescue == Some(Rescue::Backup)).then(|| named(host, "backup", backup::run(s3, session))),
         features.limited_jobs.then(|| named(host, "limited_jobs", limited_jobs::run(s3, session))),
         features.starts.then(|| named(host, "starts", starts::revoke(s3, session))),
+        features.erasing.then(|| named(host, "erasing", erasing::run(host, session))),
     ];
     join_all(scenarios.into_iter().flatten()).await;
     host.enter(Phase::Done);

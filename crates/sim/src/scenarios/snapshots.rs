@@ -24,7 +24,7 @@ const SNAPSHOTS: [&str; 2] = ["first", "second"];
 const KEYS: u64 = 3;
 const VALUE_BYTES_MAX: usize = 32 << 10;
 
-type Objects = BTreeMap<ObjectKey, Value>;
+pub(super) type Objects = BTreeMap<ObjectKey, Value>;
 
 pub(super) async fn run(host: &Gateway, session: &Session) {
     await_level(session, FormatLevel::Five).await;
@@ -62,7 +62,7 @@ async fn take_and_delete(host: &Gateway, session: &Session, name: SnapshotName, 
 }
 
 /// `repeated` is the error of a retry whose first attempt has taken effect.
-async fn change(host: &Gateway, session: &Session, change: &SnapshotChange, repeated: ErrorCode) {
+pub(super) async fn change(host: &Gateway, session: &Session, change: &SnapshotChange, repeated: ErrorCode) {
     let command = |bucket| ChangeSnapshots { bucket, change: change.clone() }.into();
     host.retry(async || match session.objects.command(&session.bucket, command).await {
         Err(error) if error.code != repeated => Err(error),
@@ -71,7 +71,7 @@ async fn change(host: &Gateway, session: &Session, change: &SnapshotChange, repe
     .await;
 }
 
-async fn read(host: &Gateway, session: &Session, (name, objects): &(SnapshotName, Objects)) {
+pub(super) async fn read(host: &Gateway, session: &Session, (name, objects): &(SnapshotName, Objects)) {
     for (key, value) in objects {
         host.retry(async || match session.check_snapshot(*name, key, *value).await {
             Err(Unread::Failed(why)) => Err(S3Error::message(ErrorCode::InternalError, why)),

@@ -110,6 +110,7 @@ impl Cluster {
             tenants: Tenants::default(),
             deliveries: Arc::new(Deliveries::new(seed)),
             vault: Vault::default(),
+            erased: crate::scenarios::erasing::Erased::default(),
             large_upload: scale.features.large_upload.into(),
             opened: tokio_util::sync::CancellationToken::new(),
         });

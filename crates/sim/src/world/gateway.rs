@@ -173,6 +173,7 @@ pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents
         removal_log: None,
         sources: Arc::new(gateway.plan.source.clone()),
         sinks: Arc::new(Webhook::new(gateway, session.objects.clone())),
+        control: Some(Arc::new(crate::scenarios::erasing::NextNode(gateway.plan.clone()))),
         load: Load::default(),
     }
 }

@@ -10,7 +10,7 @@ use crate::rescue::{Rescue, Vault};
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
-use crate::scenarios::{emptying, erasure, expiry, groups, limited_jobs, mirror, snapshots, undo};
+use crate::scenarios::{emptying, erasing, erasure, expiry, groups, limited_jobs, mirror, snapshots, undo};
 use crate::tenants::Tenants;
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
@@ -72,6 +72,8 @@ pub struct Features {
     pub delivery: bool,
     /// Whether a bucket has snapshots and a fork.
     pub snapshots: bool,
+    /// Whether a folder is erased.
+    pub erasing: bool,
     /// Whether buckets have mirrors.
     pub mirror: bool,
     /// Whether the placement groups split, which they do as soon as the upgrade is finished.
@@ -129,6 +131,8 @@ impl Features {
             feed: mutant.is_none_or(|mutant| mutant == Mutant::SkipReaders) && card("feed") < 5,
             delivery: is_sound && card("feed") < 4,
             snapshots: is_sound && card("snapshots") < 2,
+            // Shredding needs room, which small disks may never have again.
+            erasing: is_sound && seed >= erasing::FIRST_SEED && card("erasing") < 2 && card("capacity") >= 2,
             mirror: is_sound && card("mirror") < 2,
             splits: is_sound && card("splits") < 4,
             namesakes: has_tenants && card("namesakes") < 7,
@@ -192,6 +196,7 @@ impl Features {
             || self.import
             || self.delivery
             || self.snapshots
+            || self.erasing
             || self.mirror
     }
 
@@ -206,6 +211,7 @@ impl Features {
             self.import.then_some(import::BUCKET),
             self.snapshots.then_some(snapshots::BUCKET),
             self.snapshots.then_some(snapshots::FORK),
+            self.erasing.then_some(erasing::BUCKET),
             self.mirror.then_some(mirror::BUCKET),
             self.mirror.then_some(mirror::PAIR[0]),
             self.mirror.then_some(mirror::PAIR[1]),
@@ -381,6 +387,8 @@ pub struct Plan {
     pub deliveries: Arc<Deliveries>,
     /// What was saved of the store.
     pub vault: Vault,
+    /// What was erased.
+    pub erased: erasing::Erased,
     /// Whether the large upload is still to come.
     pub large_upload: AtomicBool,
     /// Cancelled once there are clients.

@@ -65,6 +65,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         page.encryption().await,
         page.tags().await,
         page.quota().await,
+        page.erasing(),
         page.deletion(),
     ];
     let grant = users::access::dialog(cx, None, bucket).await;
@@ -159,6 +160,15 @@ impl Settings<'_> {
         let text =
             "Writes are refused once all versions together reach this size. Leave it empty for no limit.";
         setting("Quota", "", text, self.cx.form(&self.action("quota"), &fields))
+    }
+
+    fn erasing(&self) -> Markup {
+        let text = "Removes a key or a folder for good, also from snapshots and from the nodes’ files. You see a plan first.";
+        html! {
+            @if self.cx.rights.on_cluster(Action::EraseData) {
+                (setting("Erase a key", "", text, super::erase::link(self.cx, self.bucket, "")))
+            }
+        }
     }
 
     fn deletion(&self) -> Markup {

@@ -154,6 +154,7 @@ impl World {
         let components = UserJobComponents {
             objects: gateway.objects(),
             local: None,
+            control: None,
             removal_log: Some(Arc::clone(&removals) as _),
             sources: Arc::new(source.clone()),
             sinks: Arc::new(NetworkSinks(Arc::clone(&objects.clock))),

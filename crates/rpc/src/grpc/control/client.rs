@@ -7,10 +7,10 @@ use crate::grpc::proto::control::{self as proto, hello_reply, identity_key_reply
 use crate::transport::{AddressError, AuthChannel, Network, Plane, Purpose};
 use crate::{
     AdminApi, AdminRequest, Control, ControlError, DataLoss, DisksRequest, EMPTY_REPLY, Formation, Hello,
-    IdentityKeyBytes,
+    IdentityKeyBytes, ShredTicket,
 };
 use async_trait::async_trait;
-use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo};
+use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo, Timestamp};
 use std::time::Duration;
 use tonic::{Code, Response, Status};
 
@@ -99,6 +99,12 @@ impl Control for RemoteControl {
         let why = || ControlError::Refused("it runs an older release".to_owned());
         let no_text = |_| proto::StatusReply { result: Some(status_reply::Result::Failure(why().into())) };
         text(call!(self.trace(proto::TraceRequest { poll }), ANSWER_LIMIT, or no_text))
+    }
+
+    async fn shred(&self, NodeId(node): NodeId, ticket: ShredTicket) -> Result<String, ControlError> {
+        let ShredTicket { job, began: Timestamp(began_micros), is_last } = ticket;
+        let request = proto::ShredRequest { node, job, began_micros, is_last };
+        text(call!(self.shred(request), ANSWER_LIMIT))
     }
 
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {

@@ -5,8 +5,8 @@ use crate::grpc::control::convert;
 use crate::grpc::proto::control::control_server::{Control as ControlCalls, ControlServer};
 use crate::grpc::proto::control::{self as proto, hello_reply, identity_key_reply, status_reply};
 use crate::transport::Routes;
-use crate::{AdminRequest, Control, ControlError, DataLoss, DisksRequest};
-use esker_types::{GroupId, NodeId};
+use crate::{AdminRequest, Control, ControlError, DataLoss, DisksRequest, ShredTicket};
+use esker_types::{GroupId, NodeId, Timestamp};
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
@@ -76,6 +76,12 @@ impl ControlCalls for Service {
 
     async fn trace(&self, request: Request<proto::TraceRequest>) -> Text {
         text(self.control.trace(request.into_inner().poll).await)
+    }
+
+    async fn shred(&self, request: Request<proto::ShredRequest>) -> Text {
+        let proto::ShredRequest { node, job, began_micros, is_last } = request.into_inner();
+        let ticket = ShredTicket { job, began: Timestamp(began_micros), is_last };
+        text(self.control.shred(NodeId(node), ticket).await)
     }
 
     async fn drain(&self, request: Request<proto::DrainRequest>) -> Done {

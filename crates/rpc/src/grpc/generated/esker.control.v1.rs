@@ -158,6 +158,19 @@ pub struct TraceRequest {
     #[prost(string, tag = "1")]
     pub poll: ::prost::alloc::string::String,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShredRequest {
+    /// Another node at the same address refuses.
+    #[prost(fixed64, tag = "1")]
+    pub node: u64,
+    /// The erasing job, when it had removed the versions, and which of its two passes this is.
+    #[prost(uint32, tag = "2")]
+    pub job: u32,
+    #[prost(uint64, tag = "3")]
+    pub began_micros: u64,
+    #[prost(bool, tag = "4")]
+    pub is_last: bool,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DisksRequest {
     /// The address of the disk to replace; empty to change nothing.
@@ -573,6 +586,28 @@ pub mod control_client {
                 .insert(GrpcMethod::new("esker.control.v1.Control", "Trace"));
             self.inner.unary(req, path, codec).await
         }
+        /// Starts or continues to remove deleted data from the node's files. The reply is how far it is, as JSON.
+        pub async fn shred(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ShredRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.control.v1.Control/Shred",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.control.v1.Control", "Shred"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Begins to move a node's data and votes away.
         pub async fn drain(
             &mut self,
@@ -875,6 +910,11 @@ pub mod control_server {
         async fn trace(
             &self,
             request: tonic::Request<super::TraceRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
+        /// Starts or continues to remove deleted data from the node's files. The reply is how far it is, as JSON.
+        async fn shred(
+            &self,
+            request: tonic::Request<super::ShredRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
         /// Begins to move a node's data and votes away.
         async fn drain(
@@ -1344,6 +1384,49 @@ pub mod control_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TraceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/esker.control.v1.Control/Shred" => {
+                    #[allow(non_camel_case_types)]
+                    struct ShredSvc<T: Control>(pub Arc<T>);
+                    impl<T: Control> tonic::server::UnaryService<super::ShredRequest>
+                    for ShredSvc<T> {
+                        type Response = super::StatusReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ShredRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Control>::shred(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ShredSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,0 +1,306 @@
+//! `erase`: removes a key or a folder from its bucket and its snapshots, and then its bytes from every node's files.
+//!
+//! Each removal is decided as if the creator had asked for it, and the index checks locks and MFA delete. What could not be removed
+//! is not collected on the way: a last [survey](holders) finds it, so the job's verdict rests on what is there in the end.
+
+mod holders;
+mod selection;
+mod traces;
+
+use super::empty::{Emptying, MFA, may_start};
+use super::{Kind, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
+use crate::job::S3Future;
+use crate::request::{Steer, authorize_prefix, bucket_name, required};
+use esker_access::Action;
+use esker_client::api::erase::{ErasePlan, Holder, HolderKind};
+use esker_index::command::{ChangeSnapshots, SnapshotChange, StepEnd};
+use esker_index::outcome::{Done, Refusal, Step};
+use esker_index::query::{self, PlanErase, VersionEntry};
+use esker_objects::authorize::{Allowed, Sender};
+use esker_objects::metadata::ProposeError;
+use esker_objects::refusal::s3_error;
+use esker_objects::walk::{List, Position};
+use esker_rpc::ShredTicket;
+use esker_s3::request::query::Query;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, MfaDelete, ObjectKey, Sequence, Timestamp};
+use futures::future::try_join_all;
+use selection::{KeptPosition, Selection};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// A mirror that follows passes a removal within seconds.
+const MIRROR_PAUSE: Duration = Duration::from_secs(1);
+const MIRROR_ATTEMPTS: u32 = 30;
+
+pub(super) struct Erase;
+
+/// The job's cursor.
+#[derive(Default, Serialize, Deserialize)]
+enum Stage {
+    /// Only the versions that are still there lead to the copies that share their data.
+    #[default]
+    Copies,
+    /// Before the versions, so that none is completed behind the job.
+    Uploads(Position),
+    /// Before the current ones, or a job that stops would leave an old version current.
+    Noncurrent(Position),
+    Objects(Position),
+    Kept(KeptPosition),
+    Survey,
+    /// Only if nothing stays, which would otherwise become current again.
+    Markers(Position),
+    Garbage(Pass),
+    /// Collecting coded data makes its shards garbage of their own.
+    Shards(Pass),
+    Files(Pass),
+    Verdict,
+}
+
+/// Uploads of the key that were under way leave garbage when they are refused. So the first pass waits for them to end, which can
+/// take a day, having cleaned all else.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+struct Pass {
+    began_micros: u64,
+    is_last: bool,
+}
+
+/// Admits an operator who may also delete under the key.
+async fn admit<'a>(sender: &Sender<'a>, bucket: &BucketName, key: &str) -> Result<Allowed<'a>, S3Error> {
+    sender.may_operate(Action::EraseData)?;
+    let allowed = authorize_prefix(sender, bucket, key).await?;
+    may_start(&allowed, key)?;
+    let access = allowed.bucket()?;
+    if access.is_filling() && access.mirrored().is_none() {
+        let message =
+            "The bucket is still being filled. Wait for its fork or import to finish, or cancel that.";
+        return Err(S3Error::message(ErrorCode::InvalidBucketState, message));
+    }
+    Ok(allowed)
+}
+
+fn target(given: &Query) -> Result<(BucketName, &str), S3Error> {
+    let (bucket, key) = (bucket_name(required(given, "bucket")?)?, required(given, "key")?);
+    let message = "Name a key of at most 1,024 bytes, or a folder with a slash at its end.";
+    ObjectKey::parse(key).map_err(|_| S3Error::message(ErrorCode::InvalidArgument, message))?;
+    Ok((bucket, key))
+}
+
+impl StoredJobs {
+    /// What erasing would do for this sender.
+    pub(crate) async fn plan_erase(&self, sender: &Sender<'_>, given: &Query) -> Result<ErasePlan, S3Error> {
+        let (bucket, key) = target(given)?;
+        let allowed = admit(sender, &bucket, key).await?;
+        let mut plan = holders::survey(&self.objects, sender, &allowed, key).await?;
+        let summary = self.objects.bucket(&allowed.bucket()?.bound).await?.1;
+        plan.needs_mfa = summary.mfa_delete == Some(MfaDelete::Enabled);
+        Ok(plan)
+    }
+}
+
+impl Kind for Erase {
+    fn prepare<'a>(&'a self, Start { jobs, sender, given, .. }: Start<'a>) -> S3Future<'a, Prepared> {
+        Box::pin(async move {
+            let (bucket, key) = target(given)?;
+            let allowed = admit(sender, &bucket, key).await?;
+            let (route, summary) = jobs.objects.bucket(&allowed.bucket()?.bound).await?;
+            let mut parameters = vec![
+                ("bucket", bucket.to_string()),
+                ("prefix", key.to_owned()),
+                ("sequence", summary.sequence.0.to_string()),
+            ];
+            if summary.mfa_delete == Some(MfaDelete::Enabled) {
+                let purpose = format!("erase {bucket} {} {key}", summary.sequence.0);
+                allowed.use_mfa_code(sender.mfa_proof(), purpose.as_bytes()).await?;
+                parameters.push((MFA, "true".to_owned()));
+            }
+            Ok(Prepared::new(Some(route), parameters))
+        })
+    }
+
+    fn may_see<'a>(&'a self, sender: &'a Sender<'a>, _: &'a Stored) -> S3Future<'a, ()> {
+        Box::pin(async move { sender.may_operate(Action::EraseData) })
+    }
+
+    fn may_steer<'a>(&'a self, sender: &'a Sender<'a>, job: &'a Stored, steer: Steer) -> S3Future<'a, ()> {
+        Box::pin(async move {
+            match steer {
+                Steer::Resume => {
+                    let allowed = admit_for(sender, job).await?;
+                    allowed.may_steer(&job.creator)?;
+                    if job.parameters.contains_key(MFA) { allowed.may_give_mfa_code() } else { Ok(()) }
+                }
+                Steer::Pause | Steer::Cancel => sender.may_operate(Action::EraseData),
+            }
+        })
+    }
+
+    fn step<'a>(&'a self, StepInput { jobs, creator, job }: StepInput<'a>) -> S3Future<'a, Progress> {
+        Box::pin(async move {
+            let stage = match job.record.cursor.as_str() {
+                "" => Stage::default(),
+                cursor => serde_json::from_str(cursor).map_err(|_| ErrorCode::InternalError)?,
+            };
+            let allowed = admit_for(creator, job).await?;
+            let selection =
+                Selection { objects: &jobs.objects, route: job.route()?, key: job.parameter("prefix") };
+            let mut erasing = Erasing {
+                jobs,
+                job,
+                creator,
+                allowed: &allowed,
+                selection,
+                commands: 0,
+                failures: Vec::new(),
+            };
+            let next = erasing.advance(stage).await?.map(|stage| serde_json::json!(stage).to_string());
+            let Erasing { commands, failures, .. } = erasing;
+            Ok(Progress { commands, last: None, end: StepEnd { next, failures } })
+        })
+    }
+}
+
+async fn admit_for<'a>(sender: &Sender<'a>, job: &Stored) -> Result<Allowed<'a>, S3Error> {
+    let allowed = admit(sender, &bucket_name(job.parameter("bucket"))?, job.parameter("prefix")).await?;
+    allowed.for_incarnation(job.route()?.bucket)
+}
+
+/// Copies and backups are reported earlier. Snapshots stand for the kept versions, which are reported themselves.
+fn is_outstanding(holder: &Holder) -> bool {
+    ![HolderKind::Copy, HolderKind::Backup, HolderKind::Snapshot].contains(&holder.kind)
+}
+
+/// One step of a job.
+struct Erasing<'a> {
+    jobs: &'a StoredJobs,
+    job: &'a Stored,
+    creator: &'a Sender<'a>,
+    allowed: &'a Allowed<'a>,
+    selection: Selection<'a>,
+    commands: u64,
+    failures: Vec<(String, String)>,
+}
+
+impl Erasing<'_> {
+    /// Returns the next stage; none after the last.
+    async fn advance(&mut self, stage: Stage) -> Result<Option<Stage>, S3Error> {
+        let start = |list| Position::start(self.job.parameter("bucket"), list);
+        let (uploads, versions) = (start(List::Uploads), start(List::Versions));
+        // Only its source changes a mirror.
+        let is_mirror = self.allowed.bucket()?.mirrored().is_some();
+        let is_object = |version: &VersionEntry| version.record.object().is_some();
+        let objects = &*self.jobs.objects;
+        let first_pass = || Stage::Garbage(Pass { began_micros: objects.now().0, is_last: false });
+        Ok(Some(match stage {
+            Stage::Copies => {
+                self.report(|holder| holder.kind == HolderKind::Copy).await?;
+                if is_mirror { Stage::Kept(None) } else { Stage::Uploads(uploads) }
+            }
+            Stage::Uploads(at) => {
+                let (found, next) = self.selection.uploads(&at).await?;
+                let commands = self.emptying()?.abort(self.creator, found).await?.0;
+                self.commands += commands;
+                next.map_or(Stage::Noncurrent(versions), Stage::Uploads)
+            }
+            Stage::Noncurrent(at) => {
+                let next = self.remove(&at, |version| is_object(version) && !version.latest).await?;
+                next.map_or(Stage::Objects(versions), Stage::Noncurrent)
+            }
+            Stage::Objects(at) => {
+                self.remove(&at, is_object).await?.map_or(Stage::Kept(None), Stage::Objects)
+            }
+            Stage::Kept(after) => {
+                let (found, next) = self.selection.kept(after).await?;
+                let keys = found.chunk_by(|one, next| one.key == next.key);
+                let commands = try_join_all(keys.map(|versions| self.erase_kept(versions))).await?.len();
+                self.commands += commands as u64;
+                if next.is_some() { Stage::Kept(next) } else { Stage::Survey }
+            }
+            Stage::Survey => {
+                // It may have read the key, and be over by the end.
+                let holders = self.report(|holder| holder.kind == HolderKind::Backup).await?;
+                if is_mirror || holders.iter().any(is_outstanding) {
+                    first_pass()
+                } else {
+                    Stage::Markers(versions)
+                }
+            }
+            Stage::Markers(at) => {
+                self.remove(&at, |version| !is_object(version)).await?.map_or_else(first_pass, Stage::Markers)
+            }
+            Stage::Garbage(pass) => {
+                let had_any = traces::collect_garbage(objects).await?;
+                if had_any && pass.is_last { Stage::Shards(pass) } else { Stage::Files(pass) }
+            }
+            Stage::Shards(pass) => traces::collect_garbage(objects).await.map(|_| Stage::Files(pass))?,
+            Stage::Files(pass @ Pass { began_micros, is_last }) => {
+                let control = self.jobs.control.as_deref().ok_or(ErrorCode::ServiceUnavailable)?;
+                let (job, began) = (self.job.record.id.0, Timestamp(began_micros));
+                traces::shred_files(control, ShredTicket { job, began, is_last }).await?;
+                traces::await_staged(objects, began).await?;
+                if is_last { Stage::Verdict } else { Stage::Garbage(Pass { is_last: true, ..pass }) }
+            }
+            Stage::Verdict => return self.report(is_outstanding).await.map(|_| None),
+        }))
+    }
+
+    fn emptying(&self) -> Result<Emptying<'_>, S3Error> {
+        Emptying::new(self.jobs, self.job, self.creator, Some(self.allowed), true)
+    }
+
+    /// Removes the wanted versions of a page, as far as permissions and locks allow.
+    async fn remove(
+        &mut self,
+        at: &Position,
+        is_wanted: impl Fn(&VersionEntry) -> bool,
+    ) -> Result<Option<Position>, S3Error> {
+        let (mut versions, next) = self.selection.versions(at).await?;
+        versions.retain(is_wanted);
+        let commands = self.emptying()?.remove(versions).await?.0;
+        self.commands += commands;
+        Ok(next)
+    }
+
+    /// Gives up the data of these kept versions of one key, unless a lock or a Deny forbids it.
+    async fn erase_kept(&self, versions: &[VersionEntry]) -> Result<(), S3Error> {
+        let (metadata, route, key) = (&self.jobs.objects.metadata, self.selection.route, &versions[0].key);
+        let newest = Sequence(self.job.parameter("sequence").parse().map_err(|_| ErrorCode::InternalError)?);
+        let versions: Vec<_> = versions.iter().map(|it| it.sequence).filter(|made| *made <= newest).collect();
+        if versions.is_empty() || !holders::may_erase_kept(self.creator, self.allowed, key).await? {
+            return Ok(());
+        }
+        let mut attempts = 0;
+        loop {
+            let planned =
+                metadata.ask(route.group, PlanErase { bucket: route.bucket, key: key.clone() }).await?;
+            let shown = planned.ok_or(ErrorCode::NoSuchBucket)?.shown;
+            let plan = query::ErasePlan { shown, versions: versions.clone(), has_more: false };
+            let change = SnapshotChange::ErasePlanned(key.clone(), plan);
+            let command =
+                self.emptying()?.guarded(ChangeSnapshots { bucket: route.bucket, change }.into(), 0);
+            match metadata.propose(route.group, command, None).await {
+                // A snapshot was taken since the plan.
+                Ok(Done::Step(Step::More)) => {}
+                Ok(_) | Err(ProposeError::Refused(Refusal::SnapshotLocked)) => return Ok(()),
+                Err(ProposeError::Refused(Refusal::KeptForMirror)) if attempts < MIRROR_ATTEMPTS => {
+                    attempts += 1;
+                    tokio::time::sleep(MIRROR_PAUSE).await;
+                }
+                // The verdict names it, and the nodes are cleaned of all else.
+                Err(ProposeError::Refused(Refusal::KeptForMirror)) => return Ok(()),
+                Err(error) => return Err(s3_error(error)),
+            }
+        }
+    }
+
+    /// Returns all holders, and records these as failures.
+    async fn report(&mut self, is_wanted: impl Fn(&Holder) -> bool) -> Result<Vec<Holder>, S3Error> {
+        let plan =
+            holders::survey(&self.jobs.objects, self.creator, self.allowed, self.selection.key).await?;
+        for holder in plan.holders.iter().filter(|holder| is_wanted(holder)) {
+            let later = "It is newer than the job, or a locked snapshot or a mirror that is behind keeps it. Erase again later.";
+            self.failures.push((holder.to_string(), holder.remedy.as_deref().unwrap_or(later).to_owned()));
+        }
+        Ok(plan.holders)
+    }
+}

@@ -1,0 +1,60 @@
+//! A key is erased beside the clients of all other features, while nodes are killed.
+
+use e2e::cluster::Options;
+use e2e::http::send;
+use e2e::load::KeyRing;
+use e2e::markers::Marker;
+use e2e::program::esker_aws;
+use e2e::request::Request;
+use e2e::trial::{Trial, make_bucket};
+use e2e::wait::eventually;
+use serde_json::Value;
+use std::path::PathBuf;
+use std::time::Duration;
+
+#[test]
+#[ignore = "only with --long: the job waits minutes for its garbage"]
+fn erasing_outlasts_kills_and_takes_nothing_else_with_it() {
+    // Killed gateways leave uploads behind, for which the job waits.
+    let options = Options::nodes(3).args(&["--orphan-age", "2m"]);
+    let mut trial = Trial::start_coded("three nodes at 2+1, erasing", options, KeyRing::Present, "2+1");
+    let dirs = Vec::from_iter(trial.cluster.nodes().iter().map(|node| node.data_dir().to_owned()));
+    let (erased, kept) = (Marker::new(1), Marker::new(2));
+    make_bucket(trial.cluster.node(0).s3(), "erased");
+    let lengths = [3000, 100_000, 3 << 20];
+    for length in lengths {
+        for (key, marker) in [("secret".to_owned(), &erased), (length.to_string(), &kept)] {
+            let put = Request::new("PUT", &format!("/erased/{key}")).body(marker.body(length));
+            send(trial.cluster.node(0), put).expect_status(200);
+        }
+    }
+    assert!(erased.holders(&dirs).len() >= 6, "each node has it in its log and in a segment");
+
+    let id = esker_aws(trial.cluster.node(0), &["erase", "erased/secret", "--yes", "--detach"]).success();
+    let mut kills = 0;
+    let done = eventually("the job is done", Duration::from_secs(900), || {
+        // Afterwards the nodes get the time to finish.
+        if kills < 9 {
+            trial.kill(kills % 3);
+            trial.calm(20);
+            trial.revive(kills % 3);
+            kills += 1;
+        }
+        trial.calm(100);
+        let job = |verb| esker_aws(trial.cluster.node(0), &["job", verb, id.trim(), "--json"]);
+        let shown: Value = serde_json::from_str(&job("show").stdout).map_err(|error| error.to_string())?;
+        if shown["state"] == "paused" {
+            trial.note(&format!("the job has paused: {}", shown["reason"]));
+            job("resume");
+        }
+        if shown["state"] == "done" { Ok(shown) } else { Err(shown.to_string()) }
+    });
+    assert_eq!(done.unwrap_or_else(|why| panic!("{why}"))["failed"], 0);
+    assert_eq!(erased.holders(&dirs), [] as [PathBuf; 0]);
+    for length in lengths {
+        let read = send(trial.cluster.node(1), Request::new("GET", &format!("/erased/{length}")));
+        assert!(read.expect_status(200).body == kept.body(length), "{length}");
+    }
+    trial.note(&format!("the job outlasted {kills} kills"));
+    trial.finish();
+}

@@ -1,0 +1,366 @@
+//! `esker erase`: what leaves the nodes' files, and what must stay. Every job waits a minute or two for its garbage.
+
+use super::command_line::{Terminal, code};
+use e2e::bucket::{Bucket, State, unique_name};
+use e2e::cluster::{Cluster, Options};
+use e2e::digest::md5_base64;
+use e2e::http::send;
+use e2e::markers::Marker;
+use e2e::program::{Finished, add_store, esker_aws, run};
+use e2e::report::note;
+use e2e::request::{Request, path_of};
+use e2e::server::{Server, scratch_dir};
+use e2e::serves::Serves;
+use e2e::undo::send_all;
+use e2e::wait::eventually;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime};
+
+/// In the index, in segments, and large enough to be coded.
+const LENGTHS: [usize; 3] = [3000, 100_000, 3 << 20];
+const PART_BYTES: usize = 5 << 20;
+
+fn esker(server: &impl Serves, line: &str) -> Finished {
+    esker_aws(server, &line.split(' ').collect::<Vec<_>>())
+}
+
+fn parsed(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+/// Returns the version's id.
+fn put(server: &impl Serves, bucket: &str, key: &str, body: Vec<u8>) -> String {
+    let reply = send(server, Request::new("PUT", &path_of(bucket, key)).body(body)).expect_status(200);
+    reply.header("x-amz-version-id").unwrap_or("null").to_owned()
+}
+
+fn upload(server: &impl Serves, path: &str, parts: &[Vec<u8>], completes: bool) {
+    let begun = send(server, Request::new("POST", &format!("{path}?uploads"))).expect_status(200);
+    let (id, mut list) = (begun.element("UploadId").expect("an id"), String::new());
+    for (number, part) in (1..).zip(parts) {
+        let request = Request::new("PUT", &format!("{path}?partNumber={number}")).query("uploadId", &id);
+        let reply = send(server, request.body(part.clone())).expect_status(200);
+        let etag = reply.header("etag").expect("an ETag");
+        list += &format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>");
+    }
+    if completes {
+        let list = format!("<CompleteMultipartUpload>{list}</CompleteMultipartUpload>");
+        send(server, Request::new("POST", path).query("uploadId", &id).body(list)).expect_status(200);
+    }
+}
+
+/// A bucket whose key `secret` has data of every kind, each with a marker of its own, between versions of its neighbours.
+struct Scene {
+    bucket: String,
+    erased: Vec<Marker>,
+    neighbour: Marker,
+    /// Key, id and length.
+    versions: Vec<(&'static str, String, usize)>,
+}
+
+impl Scene {
+    async fn new(server: &impl Serves) -> Scene {
+        let bucket = Bucket::create(server, State::Enabled).await.name;
+        let (erased, neighbour) = (Vec::from_iter((0..6).map(Marker::new)), Marker::new(100));
+        let mut versions = Vec::new();
+        for ((length, marker), key) in LENGTHS.into_iter().zip(&erased).zip(["secre", "secret/a", "secrets"])
+        {
+            put(server, &bucket, "secret", marker.body(length));
+            for key in [key, "often"] {
+                versions.push((key, put(server, &bucket, key, neighbour.body(length)), length));
+            }
+        }
+        let path = path_of(&bucket, "secret");
+        upload(server, &path, &[erased[3].body(PART_BYTES), erased[3].body(1000)], true);
+        upload(server, &path, &[erased[4].body(PART_BYTES)], false);
+        // Only the snapshot keeps this one.
+        let kept = put(server, &bucket, "secret", erased[5].body(LENGTHS[0]));
+        esker(server, &format!("snapshot take {bucket} before")).success();
+        send(server, Request::new("DELETE", &path).query("versionId", &kept)).expect_status(204);
+        send(server, Request::new("DELETE", &path)).expect_status(204);
+        Scene { bucket, erased, neighbour, versions }
+    }
+
+    fn erase(&self, server: &impl Serves) -> Finished {
+        esker(server, &format!("erase {}/secret --yes", self.bucket))
+    }
+
+    #[track_caller]
+    fn assert_is_in(&self, dirs: &[impl AsRef<Path>]) {
+        let missing = self.erased.iter().position(|marker| marker.holders(dirs).is_empty());
+        assert_eq!(missing, None, "the search does not find this marker");
+    }
+
+    #[track_caller]
+    fn assert_is_gone_from(&self, dirs: &[impl AsRef<Path>]) {
+        for (number, marker) in self.erased.iter().enumerate() {
+            assert_eq!(marker.holders(dirs), [] as [PathBuf; 0], "marker {number}");
+        }
+        assert!(!self.neighbour.holders(dirs).is_empty());
+    }
+
+    #[track_caller]
+    fn assert_only_the_others_are_served(&self, server: &impl Serves) {
+        let get = |bucket: &str, key: &str| Request::new("GET", &path_of(bucket, key));
+        let snapshot = format!("{}--at-before", self.bucket);
+        for (key, id, length) in &self.versions {
+            let (version, body) =
+                (get(&self.bucket, key).query("versionId", id), self.neighbour.body(*length));
+            assert!(send(server, version).expect_status(200).body == body, "{key} {id}");
+            assert!(
+                *key == "often" || send(server, get(&snapshot, key)).expect_status(200).body == body,
+                "{key}"
+            );
+        }
+        send(server, get(&snapshot, "secret")).expect_error(403, "InvalidObjectState");
+        for (list, count) in [("versions", self.versions.len()), ("uploads", 0)] {
+            let listed = send(server, Request::new("GET", &format!("/{}?{list}", self.bucket)));
+            assert_eq!(listed.expect_status(200).elements("Key").len(), count, "{list}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_one_node_the_bytes_leave_every_file() {
+    let mut server = Server::start();
+    let scene = Scene::new(&server).await;
+    let line = format!("erase {}/secret", scene.bucket);
+    let plan = esker(&server, &format!("{line} --dry-run")).success();
+    for holder in ["the bucket (4 versions", "unfinished uploads (1)", "kept (1 version", "snapshot: before"]
+    {
+        assert!(plan.contains(holder) && !plan.contains("will stay"), "{holder}: {plan}");
+    }
+    assert!(esker(&server, &line).failure().contains("--yes"), "nobody is there to be asked");
+    assert!(esker(&server, &format!("{line}x --yes")).failure().contains("check the spelling"));
+    scene.assert_is_in(&[server.data_dir()]);
+
+    assert!(scene.erase(&server).success().contains("is erased"));
+    scene.assert_is_gone_from(&[server.data_dir()]);
+    scene.assert_only_the_others_are_served(&server);
+    server.kill9();
+    server.restart();
+    scene.assert_is_gone_from(&[server.data_dir()]);
+    scene.assert_only_the_others_are_served(&server);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_disks_with_erasure_coding_the_bytes_leave_every_shard() {
+    let cluster = Cluster::machine(4);
+    let (node, disks) = (cluster.node(0), Vec::from_iter((1..=4).map(|disk| cluster.node(0).disk(disk))));
+    let scene = Scene::new(node).await;
+    cluster.set_erasure(0, "2+1");
+    cluster.run_erasure(0);
+    let coded = cluster.coded_bytes(0);
+    scene.assert_is_in(&disks);
+
+    scene.erase(node).success();
+    scene.assert_is_gone_from(&disks);
+    assert!(cluster.coded_bytes(0) + (LENGTHS[2] + PART_BYTES) as u64 <= coded, "its data was not coded");
+    scene.assert_only_the_others_are_served(node);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_fails_while_a_node_is_down_and_finishes_once_that_is_back() {
+    let mut cluster = Cluster::start(Options::nodes(3));
+    let dirs = Vec::from_iter(cluster.nodes().iter().map(|node| node.data_dir().to_owned()));
+    let scene = Scene::new(cluster.node(0)).await;
+    let has_all = || scene.erased.iter().all(|marker| !marker.holders(&dirs[2..]).is_empty());
+    eventually("the node has all", Duration::from_secs(60), || has_all().then_some(()).ok_or(String::new()))
+        .expect("replicas reach it");
+    cluster.node_mut(2).kill9();
+    cluster.await_served_by(0, &Bucket::create(cluster.node(0), State::Enabled).await.name).await;
+
+    let told = scene.erase(cluster.node(0)).failure();
+    assert!(told.contains(&cluster.node(2).cluster_address()) && told.contains("esker job resume"), "{told}");
+    scene.assert_is_in(&dirs[2..]);
+
+    cluster.node_mut(2).start();
+    cluster.await_ready();
+    let id = told.split_whitespace().find(|word| word.starts_with("erase:")).expect("it names its job");
+    let id = id.trim_end_matches(|c: char| !c.is_ascii_hexdigit());
+    esker(cluster.node(1), &format!("job resume {id}")).success();
+    esker(cluster.node(1), &format!("job watch {id}")).success();
+    scene.assert_is_gone_from(&dirs);
+    cluster.nodes().iter().for_each(|node| scene.assert_only_the_others_are_served(node));
+}
+
+/// Adds a user with these statements, and returns what runs a command as that user.
+fn user(server: &Server, name: &str, statements: &Value) -> impl Fn(&str) -> Finished + use<> {
+    let dir = scratch_dir();
+    let file = dir.path().join("policy.json");
+    std::fs::write(&file, json!({"Version": "2012-10-17", "Statement": statements}).to_string())
+        .expect("it is ours");
+    esker_aws(server, &["policy", "add", name, file.to_str().expect("a plain path")]).success();
+    let key =
+        parsed(&esker(server, &format!("user add {name} --policy {name} --json")).success())["key"].clone();
+    let endpoint = server.endpoint();
+    move |line| {
+        let mut command = e2e::server::esker();
+        command.args(line.split(' ')).env("AWS_ENDPOINT_URL", &endpoint);
+        command.env("AWS_ACCESS_KEY_ID", key["accessKey"].as_str().expect("a key"));
+        run(command.env("AWS_SECRET_ACCESS_KEY", key["secretKey"].as_str().expect("a secret")))
+    }
+}
+
+#[test]
+fn locks_denies_forks_copies_and_mirrors_keep_their_data_and_are_named() {
+    let (server, mirror) = (Server::start(), Server::start());
+    let (bucket, fork) = (unique_name(), unique_name());
+    let create =
+        Request::new("PUT", &format!("/{bucket}")).header("x-amz-bucket-object-lock-enabled", "true");
+    send(&server, create).expect_status(200);
+    let keys = ["frozen", "forked", "free", "copied", "denied", "held", "retained"];
+    let body =
+        |key: &str| Marker::new(keys.iter().position(|it| *it == key).expect("a key") as u64).body(20_000);
+    let write = |key: &str, headers: &[(&str, &str)]| {
+        let request = Request::new("PUT", &format!("/{bucket}/f/{key}")).body(body(key));
+        let request = request.header("content-md5", &md5_base64(&body(key)));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(name, value));
+        send(&server, request).expect_status(200);
+    };
+    write("frozen", &[]);
+    esker(&server, &format!("snapshot take {bucket} frozen --lock 1d")).success();
+    write("forked", &[]);
+    esker(&server, &format!("fork {bucket} {fork}")).success();
+    ["free", "copied", "denied"].into_iter().for_each(|key| write(key, &[]));
+    write("held", &[("x-amz-object-lock-legal-hold", "ON")]);
+    let until = ("x-amz-object-lock-retain-until-date", "2099-01-01T00:00:00Z");
+    write("retained", &[("x-amz-object-lock-mode", "GOVERNANCE"), until]);
+    let copy = Request::new("PUT", &format!("/{bucket}/copy"));
+    send(&server, copy.header("x-amz-copy-source", &format!("{bucket}/f/copied"))).expect_status(200);
+    add_store(&mirror, "main", &server.endpoint());
+    esker(&mirror, &format!("mirror add main/{bucket}")).success();
+    let read = |server: &Server, path: String| send(server, Request::new("GET", &path));
+    let is_mirrored = || (read(&mirror, format!("/{bucket}/copy")).status == 200).then_some(());
+    eventually("the mirror", Duration::from_secs(60), || is_mirrored().ok_or(String::new()))
+        .expect("it fills");
+    esker(&mirror, &format!("snapshot take {bucket} own")).success();
+
+    let line = format!("erase {bucket}/f/ --yes");
+    let allow = |action: &str| json!({"Effect": "Allow", "Action": action, "Resource": "*"});
+    for (name, action) in [("writer", "s3:*"), ("operator", "esker:EraseData")] {
+        let told = user(&server, name, &allow(action))(&line).failure();
+        assert!(told.contains("not authorized"), "{name}: {told}");
+    }
+    let deny =
+        json!({"Effect": "Deny", "Action": "s3:DeleteObjectVersion", "Resource": "arn:aws:s3:::*/f/denied"});
+    let Finished { code, stdout, stderr } = user(&server, "anna", &json!([allow("*"), deny]))(&line);
+    assert_eq!(code, Some(1), "{stdout}{stderr}");
+    let (in_fork, in_copy) = (format!("fork: {fork} (2 versions"), format!("copy: {bucket}/copy"));
+    let named =
+        ["locked snapshot: frozen", "retention: f/retained", "legal hold: f/held", "denied to you: f/denied"];
+    for holder in named.into_iter().chain([&*in_fork, &*in_copy, "mirror: ", "until 2099-01-01"]) {
+        assert!(
+            stderr.contains(holder) && stdout.contains(holder),
+            "{holder}\nplan: {stderr}\nend: {stdout}"
+        );
+    }
+
+    for key in ["denied", "held", "retained"] {
+        assert!(read(&server, format!("/{bucket}/f/{key}")).body == body(key), "{key}");
+    }
+    for (server, path, key) in [
+        (&server, format!("/{bucket}--at-frozen/f/frozen"), "frozen"),
+        (&server, format!("/{fork}/f/forked"), "forked"),
+        (&server, format!("/{bucket}/copy"), "copied"),
+        (&mirror, format!("/{bucket}--at-own/f/free"), "free"),
+    ] {
+        assert!(read(server, path).body == body(key), "{key}");
+    }
+    let free = Marker::new(2);
+    assert_eq!(free.holders(&[server.data_dir()]), [] as [PathBuf; 0]);
+    assert!(!free.holders(&[mirror.data_dir()]).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_mfa_delete_it_takes_a_code_and_a_mirrors_operator_erases_there() {
+    let (server, mirror) = (Server::start(), Server::start());
+    let (bucket, marker) = (Bucket::create(&server, State::Enabled).await.name, Marker::new(1));
+    put(&server, &bucket, "key", marker.body(LENGTHS[0]));
+    add_store(&mirror, "main", &server.endpoint());
+    esker(&mirror, &format!("mirror add main/{bucket}")).success();
+    let await_status = |status| {
+        let found = || send(&mirror, Request::new("GET", &path_of(&bucket, "key"))).status;
+        eventually("the mirror", Duration::from_secs(60), || {
+            (found() == status).then_some(()).ok_or(String::new())
+        })
+    };
+    await_status(200).expect("it fills");
+    esker(&mirror, &format!("snapshot take {bucket} own")).success();
+    let device = parsed(&esker(&server, "mfa add phone --json").success());
+    let (serial, secret) =
+        (device["serialNumber"].as_str().expect("one"), device["secret"].as_str().expect("one"));
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs() / 30;
+    esker(&server, &format!("mfa enable phone {} {}", code(secret, now - 1), code(secret, now))).success();
+    let proof = |period| format!("{serial} {}", code(secret, period));
+    let on = "<VersioningConfiguration><Status>Enabled</Status><MfaDelete>Enabled</MfaDelete></VersioningConfiguration>";
+    let request = Request::new("PUT", &format!("/{bucket}?versioning")).header("x-amz-mfa", &proof(now + 1));
+    send(&server, request.body(on)).expect_status(200);
+
+    let subject = format!("{bucket}/key");
+    let erase = |proof: &str| esker_aws(&server, &["erase", &subject, "--yes", "--detach", "--mfa", proof]);
+    assert!(esker(&server, &format!("erase {subject} --yes")).failure().contains("--mfa"));
+    let bare = Request::new("POST", &format!("/_esker/Jobs?action=start&kind=erase&bucket={bucket}&key=key"));
+    send(&server, bare).expect_error(403, "AccessDenied");
+    assert!(erase(&proof(now + 1)).failure().contains("AccessDenied"), "a code works once");
+    // The next code is accepted from the next period on.
+    let has_begun = || SystemTime::UNIX_EPOCH.elapsed().is_ok_and(|it| it.as_secs() / 30 > now);
+    eventually("the next period", Duration::from_secs(60), || has_begun().then_some(()).ok_or(String::new()))
+        .expect("time passes");
+    let id = erase(&proof(now + 2)).success();
+    await_status(404).expect("the removal reaches it");
+    assert!(!marker.holders(&[mirror.data_dir()]).is_empty());
+    esker(&mirror, &format!("erase {subject} --yes")).success();
+    let told = esker(&server, &format!("job watch {}", id.trim()));
+    assert!(told.code == Some(1) && told.stdout.contains("mirror's operator"), "{told:?}");
+    assert_eq!(marker.holders(&[server.data_dir(), mirror.data_dir()]), [] as [PathBuf; 0]);
+}
+
+/// The paths of the index's tables and of the segments, with their sizes.
+fn large_files(dir: &Path) -> Vec<(PathBuf, u64)> {
+    let entries = dir.read_dir().into_iter().flatten().flatten();
+    let found = entries.flat_map(|entry| match entry.metadata() {
+        Ok(it) if it.is_dir() => large_files(&entry.path()),
+        Ok(it) if dir.ends_with("tables") || dir.ends_with("segments") => vec![(entry.path(), it.len())],
+        _ => Vec::new(),
+    });
+    found.collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: it writes a million versions"]
+async fn one_key_among_a_million_versions_leaves_most_files_alone() {
+    const VERSIONS: usize = 1_000_000;
+    let server = Server::start();
+    let other = Bucket::create(&server, State::Enabled).await.name;
+    let fill = |bucket: &str, from: usize, count: usize| {
+        send_all(&server, count, |number| {
+            let length = if number % 100 == 0 { 20_000 } else { 500 };
+            let path = format!("/{bucket}/often/{:06}", (from + number) / 4);
+            Request::new("PUT", &path).body(e2e::payload::bytes(number as u64, length))
+        });
+    };
+    fill(&other, 0, VERSIONS / 2);
+    let scene = Scene::new(&server).await;
+    fill(&scene.bucket, VERSIONS / 2, VERSIONS / 2);
+    scene.assert_is_in(&[server.data_dir()]);
+    let (before, begun) = (large_files(server.data_dir()), Instant::now());
+
+    scene.erase(&server).success();
+    let (took, after) = (begun.elapsed(), large_files(server.data_dir()));
+    scene.assert_is_gone_from(&[server.data_dir()]);
+    let is_replaced = |(path, _): &&(PathBuf, u64)| after.iter().all(|(other, _)| other != path);
+    let replaced: u64 = before.iter().filter(is_replaced).map(|(_, bytes)| bytes).sum();
+    let all: u64 = before.iter().map(|(_, bytes)| bytes).sum();
+    note(&format!(
+        "erasing among a million versions took {took:.0?}, and replaced {replaced} of {all} bytes of files"
+    ));
+    assert!(replaced < all / 2);
+}
+
+/// What the command prints with `--json`.
+pub(crate) fn commands(terminal: &Terminal) {
+    send(&terminal.server, Request::new("PUT", "/photos/to-erase").body("x")).expect_status(200);
+    terminal.check(&[("erase photos/to-erase --dry-run", "/holders/0/kind", json!("versions"))]);
+}
