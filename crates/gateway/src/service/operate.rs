@@ -8,7 +8,7 @@ use crate::request_body::RequestBody;
 use crate::{operator, request_trace};
 use esker_access::Principal;
 use esker_client::api::{Area, Call, Input, Permission, Row};
-use esker_objects::authorize::{Authenticated, Scheme, Sender};
+use esker_objects::authorize::{Actor, Authenticated, Scheme, Sender};
 use esker_objects::mirror::exchange;
 use esker_objects::mirror::{Served, Visitor};
 use esker_objects::observer;
@@ -116,7 +116,9 @@ impl S3Service {
     ) -> Result<(Sender<'a>, Document), S3Error> {
         let plan = BodyPlan::parse(&arrival.request_head(), signed.payload.clone(), BodyKind::Document)?;
         let document = Document::receive(&self.core, body.take(), plan).await?;
-        if !document.is_empty() && !matches!(signed.payload, Payload::Sha256(_)) {
+        // Nobody sees the console's requests, which stay in the process.
+        let is_local = arrival.head.extensions.get::<Actor>().is_some();
+        if !document.is_empty() && !is_local && !matches!(signed.payload, Payload::Sha256(_)) {
             let message = "The body must be signed: put its SHA-256 in x-amz-content-sha256.";
             return Err(S3Error::message(ErrorCode::InvalidRequest, message));
         }
