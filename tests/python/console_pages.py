@@ -87,24 +87,27 @@ def fill_store() -> dict[str, str]:
     }
 
 
+def look(browser: Browser, width: int, height: int, scheme: str) -> None:
+    browser.resize(width, height)
+    features = [{"name": "prefers-color-scheme", "value": scheme}]
+    browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
+
+
 def examine(browser: Browser, name: str) -> None:
     assert ("data-failure" in browser.page_source) == (name == "failure"), name
     if not browser.execute_script("return 'axe' in window"):
         browser.execute_script(AXE)
     for width, scheme in LOOKS:
-        browser.resize(width, 720)
-        browser.execute_cdp_cmd(
-            "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]}
-        )
+        look(browser, width, 720, scheme)
         findings = browser.execute_script(FINDINGS)
         assert not findings, (name, width, scheme, findings)
     if name in DOCUMENTED and os.environ.get("ESKER_WRITE_DOCS"):
         browser.save_screenshot(Path(__file__).parents[2] / f"docs/images/console-{name}.png")
     if folder := os.environ.get("ESKER_SCREENSHOTS"):
-        for width in (390, 1440):
-            browser.resize(width, 844)
+        for width, scheme in [(390, "dark"), (390, "light"), (1440, "dark"), (1440, "light")]:
+            look(browser, width, 844, scheme)
             browser.resize(width, browser.execute_script("return document.documentElement.scrollHeight"))
-            browser.save_screenshot(Path(folder) / f"{name}-{width}.png")
+            browser.save_screenshot(Path(folder) / f"{name}-{width}-{scheme}.png")
     ActionChains(browser, duration=0).send_keys(Keys.TAB * browser.execute_script(WATCH_FOCUS)).perform()
     unreached = browser.execute_script("return [...unreached].map((control) => control.outerHTML)")
     assert not unreached, (name, unreached)
