@@ -10,7 +10,7 @@ use esker_kv::{Batch, Direction, Durability, Engine, KeyRange, Keyspace, KvError
 use tokio::time::{sleep, timeout};
 
 use crate::node::Group;
-use crate::rows::{KEYSPACE_PREFIX, Spaces};
+use crate::rows::{Spaces, has_other_rows};
 
 const PAUSE: Duration = Duration::from_millis(100);
 /// A follower that is slower than this gets a snapshot instead of the entries.
@@ -82,10 +82,10 @@ pub(super) async fn rows(groups: &[Arc<Group>]) -> Result<(), String> {
     let all: Vec<Spaces> = groups.iter().map(|group| group.rows().view().rows.spaces().clone()).collect();
     let (mains, shared) = (Vec::from_iter(all.iter().map(|spaces| spaces.main.clone())), Arc::clone(&engine));
     blocking(move || mains.iter().try_for_each(|main| delete_early_copies(&*shared, main))).await?;
-    let shared = Arc::clone(&engine);
-    let is_current = |name: &String| all.iter().any(|spaces| Spaces::are_named(name, spaces.main.name()));
-    let names = blocking(move || shared.keyspaces()).await?;
-    if names.iter().any(|name| name.starts_with(KEYSPACE_PREFIX) && !is_current(name)) {
+    let (current, shared) = (all.clone(), Arc::clone(&engine));
+    if blocking(move || Ok(shared.keyspaces()?.iter().any(|name| has_other_rows(&*shared, name, &current))))
+        .await?
+    {
         let why = "its index has a second set of rows; wait until it has caught up, or else restart it";
         return Err(why.to_owned());
     }

@@ -10,7 +10,7 @@ mod view;
 mod waiters;
 
 pub(crate) use pointer::{
-    KEYSPACE_PREFIX, MARK, Marks, POINTERS, Pointer, keyspace_name, keyspace_prefix, read_pointer,
+    MARK, Marks, POINTERS, Pointer, has_other_rows, keyspace_name, keyspace_prefix, read_pointer,
 };
 pub(crate) use store::{GroupRows, RowsFailure};
 pub(crate) use stored::Spaces;

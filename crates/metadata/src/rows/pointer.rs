@@ -8,7 +8,7 @@ use esker_kv::{Engine, KvError};
 use esker_types::GroupId;
 
 use crate::codec::{Encoded, encode_option};
-use crate::rows::StoredRows;
+use crate::rows::{Spaces, StoredRows};
 use crate::types::{LogId, SnapshotMeta, StoredMembership};
 
 /// The keyspace of the pointer rows of all groups.
@@ -119,8 +119,17 @@ pub(crate) fn keyspace_name(group: GroupId, generation: u64) -> String {
     format!("{}{generation}", keyspace_prefix(group))
 }
 
-/// What the names of all groups' keyspaces start with.
-pub(crate) const KEYSPACE_PREFIX: &str = "sm-";
+/// Whether a keyspace is a group's, and may have rows although it is none of these. Those of a group that was left are empty.
+pub(crate) fn has_other_rows(engine: &dyn Engine, name: &str, current: &[Spaces]) -> bool {
+    let group = name.strip_prefix(KEYSPACE_PREFIX).and_then(|rest| rest.split('-').next()?.parse().ok());
+    let Some(group) = group.map(GroupId) else { return false };
+    let cleared = read_pointer(engine, group).filter(|pointer| pointer.applied.is_none());
+    let cleared = cleared.map(|pointer| keyspace_name(group, pointer.generation));
+    let mut mains = current.iter().map(|spaces| spaces.main.name()).chain(cleared.as_deref());
+    !mains.any(|main| Spaces::are_named(name, main))
+}
+
+const KEYSPACE_PREFIX: &str = "sm-";
 
 /// What the names of all keyspaces of a group start with.
 pub(crate) fn keyspace_prefix(group: GroupId) -> String {

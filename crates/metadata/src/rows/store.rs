@@ -307,11 +307,13 @@ impl GroupRows {
     /// Durably leaves a stopped replica without rows.
     pub(crate) fn clear(engine: Arc<dyn Engine>, group: GroupId) -> Result<(), RowsFailure> {
         let rows = match GroupRows::open(Arc::clone(&engine), group) {
-            Err(RowsFailure::Torn { .. }) => GroupRows::begin_anew(engine, group)?,
+            Err(RowsFailure::Torn { .. }) => GroupRows::begin_anew(Arc::clone(&engine), group)?,
             opened => opened?,
         };
         let (generation, spaces) = rows.fresh_spaces()?;
-        rows.switch(generation, spaces, SnapshotMeta::default(), TermBounds::default())
+        rows.switch(generation, spaces, SnapshotMeta::default(), TermBounds::default())?;
+        // This removes torn rows, which no start would do for a group that the node has left.
+        GroupRows::open(engine, group).map(drop)
     }
 
     /// Makes received rows the group's rows, durably and in one step, and drops the old ones.

@@ -6,7 +6,7 @@ use crate::shredder::Progress;
 use esker_client::api::erase::PendingNode;
 use esker_index::records::NodeRecord;
 use esker_rpc::{ControlError, ShredTicket};
-use esker_types::{NodeId, NodeRole};
+use esker_types::{NodeId, NodeRole, NodeState};
 use futures::future::join_all;
 
 impl NodeControl {
@@ -14,7 +14,8 @@ impl NodeControl {
     pub(super) async fn shred_all(&self, ticket: ShredTicket) -> Result<String, ControlError> {
         let view = self.view().await?;
         let nodes = view.nodes().iter().filter(|(_, record)| {
-            [NodeRole::Storage, NodeRole::Metadata].iter().any(|it| record.info.roles.has(*it))
+            record.state != NodeState::Removed
+                && [NodeRole::Storage, NodeRole::Metadata].iter().any(|it| record.info.roles.has(*it))
         });
         let asked: Vec<_> = nodes.map(|(node, record)| self.shred_at(*node, record, ticket)).collect();
         json(&Vec::from_iter(join_all(asked).await.into_iter().flatten()))

@@ -54,15 +54,18 @@ enum Stage {
     /// Collecting coded data makes its shards garbage of their own.
     Shards(Pass),
     Files(Pass),
-    Verdict,
+    Verdict(Pass),
 }
 
 /// Uploads of the key that were under way leave garbage when they are refused. So the first pass waits for them to end, which can
 /// take a day, having cleaned all else.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Pass {
     began_micros: u64,
     is_last: bool,
+    met_backup: bool,
+    /// Whether anything was outstanding before the last pass. If it has gone since, its bytes may have escaped.
+    had_holders: bool,
 }
 
 /// Admits an operator who may also delete under the key.
@@ -190,7 +193,7 @@ impl Erasing<'_> {
         let is_mirror = self.allowed.bucket()?.mirrored().is_some();
         let is_object = |version: &VersionEntry| version.record.object().is_some();
         let objects = &*self.jobs.objects;
-        let first_pass = || Stage::Garbage(Pass { began_micros: objects.now().0, is_last: false });
+        let first_pass = || Stage::Garbage(Pass { began_micros: objects.now().0, ..Pass::default() });
         Ok(Some(match stage {
             Stage::Copies => {
                 self.report(|holder| holder.kind == HolderKind::Copy).await?;
@@ -217,7 +220,7 @@ impl Erasing<'_> {
                 if next.is_some() { Stage::Kept(next) } else { Stage::Survey }
             }
             Stage::Survey => {
-                // It may have read the key, and be over by the end.
+                // A backup may have read the key, and be over by the end.
                 let holders = self.report(|holder| holder.kind == HolderKind::Backup).await?;
                 if is_mirror || holders.iter().any(is_outstanding) {
                     first_pass()
@@ -228,19 +231,36 @@ impl Erasing<'_> {
             Stage::Markers(at) => {
                 self.remove(&at, |version| !is_object(version)).await?.map_or_else(first_pass, Stage::Markers)
             }
-            Stage::Garbage(pass) => {
-                let had_any = traces::collect_garbage(objects).await?;
+            Stage::Garbage(mut pass) => {
+                let had_any = traces::collect_garbage(objects, &mut pass.met_backup).await?;
                 if had_any && pass.is_last { Stage::Shards(pass) } else { Stage::Files(pass) }
             }
-            Stage::Shards(pass) => traces::collect_garbage(objects).await.map(|_| Stage::Files(pass))?,
-            Stage::Files(pass @ Pass { began_micros, is_last }) => {
+            Stage::Shards(pass) => {
+                traces::collect_garbage(objects, &mut false).await.map(|_| Stage::Files(pass))?
+            }
+            Stage::Files(pass @ Pass { began_micros, is_last, .. }) => {
                 let control = self.jobs.control.as_deref().ok_or(ErrorCode::ServiceUnavailable)?;
                 let (job, began) = (self.job.record.id.0, Timestamp(began_micros));
                 traces::shred_files(control, ShredTicket { job, began, is_last }).await?;
                 traces::await_staged(objects, began).await?;
-                if is_last { Stage::Verdict } else { Stage::Garbage(Pass { is_last: true, ..pass }) }
+                if is_last {
+                    return Ok(Some(Stage::Verdict(pass)));
+                }
+                let had_holders = self.report(|_| false).await?.iter().any(is_outstanding);
+                Stage::Garbage(Pass { is_last: true, had_holders, ..pass })
             }
-            Stage::Verdict => return self.report(is_outstanding).await.map(|_| None),
+            Stage::Verdict(pass) => {
+                self.report(is_outstanding).await?;
+                if pass.had_holders && self.failures.is_empty() {
+                    let remedy = "Its bytes may be left. Erase again, with --deleted.";
+                    self.failures.push(("a holder that has gone meanwhile".to_owned(), remedy.to_owned()));
+                }
+                if pass.met_backup {
+                    let remedy = "It may have the data. Forget it, and prune its repository.";
+                    self.failures.push(("a backup that ran meanwhile".to_owned(), remedy.to_owned()));
+                }
+                return Ok(None);
+            }
         }))
     }
 

@@ -11,7 +11,7 @@ use esker_index::query::{GetGarbageSpan, ListStaged};
 use esker_objects::Objects;
 use esker_rpc::{AdminApi, AdminRequest, ShredTicket};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{FormatLevel, Timestamp};
+use esker_types::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -33,11 +33,11 @@ fn outstanding(reason: String) -> S3Error {
 }
 
 /// Collects the garbage that all groups have now, beside their leaders, which wait for the full grace period. Returns whether there
-/// was any.
-pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> {
+/// was any. Sets `met_backup` if one was running meanwhile: it saves small objects with their garbage.
+pub(super) async fn collect_garbage(objects: &Objects, met_backup: &mut bool) -> Result<bool, S3Error> {
     let span = async |group| objects.metadata.ask(group, GetGarbageSpan { now: objects.now() }).await;
     let mut due = Vec::new();
-    for group in objects.metadata.groups_at(FormatLevel::Six).await? {
+    for group in objects.metadata.groups().await?.open() {
         let found = span(group).await?;
         due.extend((found.first < found.next).then_some((group, found.next)));
     }
@@ -55,6 +55,7 @@ pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> 
         loop {
             collector.collect().await.map_err(unavailable)?;
             let left = span(group).await?;
+            *met_backup |= left.first_held.is_some();
             if left.first >= end {
                 break;
             }
@@ -72,7 +73,7 @@ pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> 
 /// Waits for the uploads that began before a time and are coded on arrival. Rows hold their shards, so no node takes them for strays.
 pub(super) async fn await_staged(objects: &Objects, began: Timestamp) -> Result<(), S3Error> {
     let mut failures = 0;
-    for group in objects.metadata.groups_at(FormatLevel::Six).await? {
+    for group in objects.metadata.groups().await?.open() {
         // Ids begin with their time.
         let oldest = || ListStaged { before: Timestamp(u64::MAX), after: None, limit: 1 };
         while let Some(data) = objects.metadata.ask(group, oldest()).await?.first()
