@@ -733,3 +733,10 @@ groups:
         annotations:
           summary: "The status of {{ $labels.job }} reports lifecycle_paused"
           description: "A restore has paused lifecycle rules, so that they don't delete what you restored. Nothing expires meanwhile. Once you have what you need, run `esker job resume lifecycle`."
+      - alert: EskerWarning
+        expr: max by (job) (esker_cluster_findings{kind="erase_paused"}) > 0
+        for: 1h
+        labels: {severity: warning, kind: erase_paused}
+        annotations:
+          summary: "The status of {{ $labels.job }} reports erase_paused"
+          description: "A job that erases a key has paused, and the key's bytes may still be in the nodes' files. `esker job show ID` says why. Mend that, and run `esker job resume ID`."

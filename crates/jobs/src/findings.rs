@@ -1,18 +1,19 @@
-//! What the status reports about deliveries, replication, mirrors (changes 5), snapshot schedules and lifecycle rules.
+//! What the status reports about deliveries, replication, mirrors (changes 5), snapshot schedules, lifecycle rules and erasing.
 //!
 //! It reads only rows, so any node can answer. Errors can name a target's address, so those of deliveries are left out.
 
 use crate::mirrors;
 use esker_client::api::cluster::findings::Finding;
 use esker_client::api::cluster::kinds::{self, Kind};
+use esker_client::api::erase::ERASE;
 use esker_client::api::mirrors::MirrorState;
 use esker_client::format::counted;
 use esker_index::clock::age_seconds;
 use esker_index::query::{
-    DeliveryStatus, ListDeliveries, ListIdentities, ListMirrors, ListPausedByRestore, MirrorStatus,
+    DeliveryStatus, ListDeliveries, ListIdentities, ListJobs, ListMirrors, ListPausedByRestore, MirrorStatus,
     SurveySnapshots,
 };
-use esker_index::records::{MirrorStage, ScheduleRecord};
+use esker_index::records::{JobState, MirrorStage, ScheduleRecord};
 use esker_objects::authorize::author_row;
 use esker_objects::bucket_access::source_name;
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _};
@@ -22,9 +23,9 @@ use std::collections::BTreeSet;
 
 /// A delivery or a mirror with this many unread changes lags.
 const LAGGING_UNREAD: u64 = 10_000;
-/// So does one that is this far behind. The alert about mirrors has the same limit.
+/// So does one that is this far behind. A mirror stands still while it fetches a large object.
 const DELIVERY_LAG_SECONDS: u64 = 3600;
-const MIRROR_LAG_SECONDS: u64 = 30;
+const MIRROR_LAG_SECONDS: u64 = 600;
 /// A snapshot that has been owed for this long has failed many times: the leader tries every few seconds.
 const OVERDUE_MILLIS: u64 = 5 * 60_000;
 /// How many subjects a finding names.
@@ -43,6 +44,8 @@ struct Survey {
     schedules: Vec<(String, ScheduleRecord)>,
     /// The first buckets whose lifecycle rules a restore has paused.
     restored: Vec<String>,
+    /// The ids of the paused jobs that erase.
+    erasing: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,6 +75,7 @@ pub async fn findings(
         all.mirrors.extend(part.mirrors);
         all.schedules.extend(part.schedules);
         all.restored.extend(part.restored);
+        all.erasing.extend(part.erasing);
     }
     all.mirrors.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
     let authors = author_rows(&all.schedules);
@@ -82,6 +86,9 @@ pub async fn findings(
             "A restore paused the lifecycle rules of {names}. Once you have what you need, run esker job resume lifecycle"
         ))
     }));
+    found.extend(
+        names(all.erasing).map(|ids| kinds::ERASE_PAUSED.finding(format!("erasing is paused: {ids}"))),
+    );
     found.extend(of_schedules(&all.schedules, &removed, now));
     found.extend(of_deliveries(&all.deliveries, now));
     found.extend(of_mirrors(&all.mirrors, now));
@@ -107,6 +114,9 @@ async fn survey(metadata: &dyn Metadata, group: GroupId, now: Timestamp) -> Resu
     if metadata.level(group) >= FormatLevel::Six {
         let paused = metadata.ask(group, ListPausedByRestore { limit: NAMED_MAX + 1 }).await?;
         survey.restored = paused.iter().map(|(_, name)| name.to_string()).collect();
+        let mut jobs = metadata.ask(group, ListJobs { with_ended: false }).await?;
+        jobs.retain(|job| job.spec.kind == ERASE && matches!(job.state, JobState::Paused(_)));
+        survey.erasing = jobs.iter().map(crate::stored::name).collect();
     }
     Ok(survey)
 }

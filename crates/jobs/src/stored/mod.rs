@@ -192,7 +192,7 @@ fn kind_named(name: &str) -> Option<(&'static str, &'static dyn Kind)> {
 }
 
 /// A job's id in the API and in logs.
-fn name(job: &JobRecord) -> String {
+pub(crate) fn name(job: &JobRecord) -> String {
     format!("{}:{:08x}", job.spec.kind, job.id.0)
 }
 

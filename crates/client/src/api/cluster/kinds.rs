@@ -223,4 +223,7 @@ kinds! {
     LIFECYCLE_PAUSED = Warning("lifecycle_paused")
         "A restore has paused lifecycle rules, so that they don't delete what you restored. Nothing expires meanwhile."
         "Once you have what you need, run `esker job resume lifecycle`.";
+    ERASE_PAUSED = Warning("erase_paused")
+        "A job that erases a key has paused, and the key's bytes may still be in the nodes' files."
+        "`esker job show ID` says why. Mend that, and run `esker job resume ID`.";
 }
