@@ -96,7 +96,7 @@ def adds_targets(browser: Keyboard, hook: str) -> None:
     plain = Client(browser.origin)
     plain.sign_in()
     refusal = plain.post("/ui/targets?do=add", secure | {"url": f"ftp://{hook}/"})
-    assert refusal.status == 400 and "The target is invalid" in refusal.data.decode()
+    assert refusal.status == 400 and "The target is invalid" in refusal.data.decode(), refusal.data
     assert not any(secret in refusal.data.decode() for secret in secrets) and "secure" not in targets()
 
     webhook = {"name": "indexer", "url": f"http://{hook}/events", "secret": f"bearer:{TOKEN} "}

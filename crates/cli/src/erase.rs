@@ -57,16 +57,22 @@ pub(crate) async fn run(cx: &Context, given: Erase) -> Result<Report, Error> {
     let (client, Location { bucket, prefix: key }) = (&cx.client, &given.location);
     let plan = client.plan_erase(bucket, key).await?;
     let (text, subject) = (describe(&plan), printable(&given.location.to_string()).into_owned());
+    // A mistyped key must not pass for an erasure.
+    let is_held = has_data(&plan);
+    if !is_held
+        && !key.ends_with('/')
+        && client.plan_erase(bucket, &format!("{key}/")).await.is_ok_and(|it| has_data(&it))
+    {
+        return Err(Error::Failed(format!("{subject} is a folder; to erase all of it, end it with a slash")));
+    }
+    if !is_held && !given.deleted {
+        return Err(Error::Failed(format!(
+            "no version, upload, snapshot or fork has {subject}; check the spelling. If its versions are deleted already, \
+             pass --deleted to erase their bytes"
+        )));
+    }
     if given.dry_run {
         return Ok(Report::new(text, &plan));
-    }
-    // A mistyped key must not pass for an erasure.
-    if !given.deleted && plan.holders.iter().all(|holder| holder.count == 0) {
-        let folder = if key.ends_with('/') { "" } else { ", and end a folder with a slash" };
-        return Err(Error::Failed(format!(
-            "no version, upload, snapshot or fork has {subject}; check the spelling{folder}. If its versions are deleted \
-             already, pass --deleted to erase their bytes"
-        )));
     }
     if plan.needs_mfa && given.mfa.is_none() {
         return Err(Error::Usage(format!(
@@ -82,8 +88,15 @@ pub(crate) async fn run(cx: &Context, given: Erase) -> Result<Report, Error> {
     if given.detach {
         return Ok(job::detached(&started));
     }
-    job::announce(Some(&started));
-    Ok(outcome(&subject, &job::finish(client, started).await?))
+    note(&format!(
+        "\nesker: running as the job {}, which Ctrl-C does not stop; esker job cancel does",
+        started.id
+    ));
+    Ok(outcome(&subject, is_held, &job::finish(client, started).await?))
+}
+
+fn has_data(plan: &ErasePlan) -> bool {
+    plan.holders.iter().any(|holder| holder.count > 0)
 }
 
 fn describe(plan: &ErasePlan) -> String {
@@ -112,10 +125,16 @@ fn describe(plan: &ErasePlan) -> String {
     format!("{text}\n{}\n", notes.join("\n"))
 }
 
-fn outcome(subject: &str, done: &Job) -> Report {
+fn outcome(subject: &str, was_held: bool, done: &Job) -> Report {
     if done.failed > 0 {
         let holders = counted(done.failed, "holder still has", "holders still have");
         return Report::new(job::details(done), done).failing(Error::Failed(format!("{holders} {subject}")));
     }
-    Report::new(format!("{subject} is erased, and no node's files have its bytes\n"), done)
+    let text = match was_held {
+        true => format!("{subject} is erased, and no node's files have its bytes\n"),
+        false => format!(
+            "No node's files have deleted data any more. If {subject} was ever copied, those copies keep its bytes.\n"
+        ),
+    };
+    Report::new(text, done)
 }

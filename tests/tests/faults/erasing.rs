@@ -17,7 +17,7 @@ use std::time::Duration;
 fn erasing_outlasts_kills_and_takes_nothing_else_with_it() {
     // Killed gateways leave uploads behind, for which the job waits.
     let options = Options::nodes(3).args(&["--orphan-age", "2m"]);
-    let mut trial = Trial::start_coded("three nodes at 2+1, erasing", options, KeyRing::Present, "2+1");
+    let mut trial = Trial::start_coded("three nodes at 2+1, erasing", options, KeyRing::Absent, "2+1");
     let dirs = Vec::from_iter(trial.cluster.nodes().iter().map(|node| node.data_dir().to_owned()));
     let (erased, kept) = (Marker::new(1), Marker::new(2));
     make_bucket(trial.cluster.node(0).s3(), "erased");

@@ -2,7 +2,7 @@
 
 use super::command_line::{Terminal, code};
 use e2e::bucket::{Bucket, State, unique_name};
-use e2e::cluster::{Cluster, Options};
+use e2e::cluster::{Cluster, Node, Options, PATIENCE};
 use e2e::digest::md5_base64;
 use e2e::http::send;
 use e2e::markers::Marker;
@@ -133,6 +133,11 @@ async fn on_one_node_the_bytes_leave_every_file() {
     }
     assert!(esker(&server, &line).failure().contains("--yes"), "nobody is there to be asked");
     assert!(esker(&server, &format!("{line}x --yes")).failure().contains("check the spelling"));
+    let other = Bucket::create(&server, State::Unversioned).await.name;
+    put(&server, &other, "folder/key", Vec::new());
+    assert!(
+        esker(&server, &format!("erase {other}/folder --deleted --yes")).failure().contains("is a folder")
+    );
     scene.assert_is_in(&[server.data_dir()]);
 
     assert!(scene.erase(&server).success().contains("is erased"));
@@ -177,12 +182,42 @@ async fn it_fails_while_a_node_is_down_and_finishes_once_that_is_back() {
 
     cluster.node_mut(2).start();
     cluster.await_ready();
+    assert!(esker(cluster.node(0), "admin status").stdout.contains("erasing is paused"));
     let id = told.split_whitespace().find(|word| word.starts_with("erase:")).expect("it names its job");
     let id = id.trim_end_matches(|c: char| !c.is_ascii_hexdigit());
     esker(cluster.node(1), &format!("job resume {id}")).success();
     esker(cluster.node(1), &format!("job watch {id}")).success();
     scene.assert_is_gone_from(&dirs);
     cluster.nodes().iter().for_each(|node| scene.assert_only_the_others_are_served(node));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_node_and_groups_that_have_moved_do_not_hold_it_up() {
+    let mut cluster = Cluster::start(Options::nodes(3).args(&["--voters", "3"]));
+    cluster.set_groups(4);
+    let (bucket, marker) = (unique_name(), Marker::new(1));
+    cluster.admin_signed(0, &["groups", "assign", &bucket, "--to", "1"]).success();
+    send(cluster.node(0), Request::new("PUT", &format!("/{bucket}"))).expect_status(200);
+    put(cluster.node(0), &bucket, "key", marker.body(LENGTHS[0]));
+    let [_, last] = [cluster.add(), cluster.add()];
+    cluster.await_ready();
+    let address = cluster.node(last).cluster_address();
+    cluster.admin(0, &["node", "drain", &address]).success();
+    let removed = eventually("the node is removed", 2 * PATIENCE, || {
+        let told = cluster.admin(0, &["node", "remove", &address]);
+        if told.code == Some(0) { Ok(()) } else { Err(told.stderr) }
+    });
+    removed.unwrap_or_else(|why| panic!("{why}"));
+    cluster.node_mut(last).kill9();
+    let staying = &cluster.nodes()[..last];
+    let has_left = || staying.iter().any(|node| node.logs().contains("a group that it has left"));
+    eventually("a node leaves a group", 2 * PATIENCE, || has_left().then_some(()).ok_or(String::new()))
+        .expect("they spread");
+    let dirs = Vec::from_iter(staying.iter().map(Node::data_dir));
+    assert!(!marker.holders(&dirs).is_empty());
+
+    esker(cluster.node(0), &format!("erase {bucket}/key --yes")).success();
+    assert_eq!(marker.holders(&dirs), [] as [PathBuf; 0]);
 }
 
 /// Adds a user with these statements, and returns what runs a command as that user.
@@ -288,12 +323,15 @@ async fn under_mfa_delete_it_takes_a_code_and_a_mirrors_operator_erases_there() 
     };
     await_status(200).expect("it fills");
     esker(&mirror, &format!("snapshot take {bucket} own")).success();
-    let device = parsed(&esker(&server, "mfa add phone --json").success());
-    let (serial, secret) =
-        (device["serialNumber"].as_str().expect("one"), device["secret"].as_str().expect("one"));
     let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs() / 30;
-    esker(&server, &format!("mfa enable phone {} {}", code(secret, now - 1), code(secret, now))).success();
-    let proof = |period| format!("{serial} {}", code(secret, period));
+    let [proof, proof_at_mirror] = [&server, &mirror].map(|server| {
+        let device = parsed(&esker(server, "mfa add phone --json").success());
+        let [serial, secret] =
+            ["serialNumber", "secret"].map(|name| device[name].as_str().expect(name).to_owned());
+        esker(server, &format!("mfa enable phone {} {}", code(&secret, now - 1), code(&secret, now)))
+            .success();
+        move |period| format!("{serial} {}", code(&secret, period))
+    });
     let on = "<VersioningConfiguration><Status>Enabled</Status><MfaDelete>Enabled</MfaDelete></VersioningConfiguration>";
     let request = Request::new("PUT", &format!("/{bucket}?versioning")).header("x-amz-mfa", &proof(now + 1));
     send(&server, request.body(on)).expect_status(200);
@@ -311,7 +349,7 @@ async fn under_mfa_delete_it_takes_a_code_and_a_mirrors_operator_erases_there() 
     let id = erase(&proof(now + 2)).success();
     await_status(404).expect("the removal reaches it");
     assert!(!marker.holders(&[mirror.data_dir()]).is_empty());
-    esker(&mirror, &format!("erase {subject} --yes")).success();
+    esker_aws(&mirror, &["erase", &subject, "--yes", "--mfa", &proof_at_mirror(now + 1)]).success();
     let told = esker(&server, &format!("job watch {}", id.trim()));
     assert!(told.code == Some(1) && told.stdout.contains("mirror's operator"), "{told:?}");
     assert_eq!(marker.holders(&[server.data_dir(), mirror.data_dir()]), [] as [PathBuf; 0]);
@@ -361,6 +399,5 @@ async fn one_key_among_a_million_versions_leaves_most_files_alone() {
 
 /// What the command prints with `--json`.
 pub(crate) fn commands(terminal: &Terminal) {
-    send(&terminal.server, Request::new("PUT", "/photos/to-erase").body("x")).expect_status(200);
-    terminal.check(&[("erase photos/to-erase --dry-run", "/holders/0/kind", json!("versions"))]);
+    terminal.check(&[("erase photos/none --deleted --dry-run", "/holders", json!([]))]);
 }

@@ -54,7 +54,7 @@ fn plan(cx: &Context<'_>, ErasePlan { bucket, key, holders, notes, needs_mfa }: 
                     @for holder in holders {
                         tr {
                             td.name { (printable(&holder.to_string())) @if let Some(remedy) = &holder.remedy { small.detail { (remedy) } } }
-                            td { @if holder.remedy.is_some() { (badge(Tone::Warning, "Stays")) } @else { (badge(Tone::Plain, "Erased")) } }
+                            td { @if holder.remedy.is_some() { (badge(Tone::Warning, "Will stay")) } @else { (badge(Tone::Plain, "Will go")) } }
                         }
                     }
                 }

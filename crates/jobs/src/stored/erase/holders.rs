@@ -29,8 +29,8 @@ const SNAPSHOT_KEYS_MAX: usize = 200;
 const SHARED_MAX: usize = 200_000;
 
 const NOTES: [&str; 2] = [
-    "The cluster can't see finished backups, copies that don't share the data, or the disks of nodes that have left. \
-     Prune or wipe those yourself.",
+    "The cluster can't see finished backups, the disks of nodes that have left, or copies with data of their own, \
+     such as those that were made in parts. Remove those yourself.",
     "All other deleted data is collected early, too. A download may break off a minute after its data was deleted or replaced.",
 ];
 
@@ -46,7 +46,7 @@ fn remedy(kind: HolderKind) -> Option<&'static str> {
         Denied => "Erase again as a user who may delete these versions, abort uploads and drop snapshots.",
         Source => "Erase the key at the source, and then here again.",
         Fork => "Erase the key in that bucket, too.",
-        Copy => "It shares the data. Erasing removes no other key, so erase that one, too.",
+        Copy => "It shares the data, so erase that key, too. Note its name: no later plan will find it.",
         Mirror => "Ask the mirror's operator to erase the key there afterwards.",
         Replication => "Replication sends no removals of versions. Remove the key's versions in that store.",
         Backup => "The job waits for it. Forget that backup afterwards, and prune its repository.",
