@@ -22,7 +22,7 @@ use crate::network::Registry;
 use crate::node::group::SharedParts;
 use crate::node::start::{follow, start_group};
 use crate::node::{Formation, Group, Listing, Settings, StartError};
-use crate::rows::{GroupRows, read_pointer};
+use crate::rows::{GroupRows, has_other_rows, keyspace_prefix, read_pointer};
 
 /// A change that failed is retried after so many rounds.
 const RETRY_ROUNDS: u32 = 5;
@@ -248,8 +248,13 @@ async fn found(directory: &Arc<Group>, replica: &Group) -> Result<(), StartError
 
 async fn has_state(directory: &Group, id: GroupId) -> Result<bool, StartError> {
     let (engine, log) = (Arc::clone(directory.rows().engine()), directory.parts.wal.state(id.0));
-    let has_rows =
-        esker_env::spawn_blocking(move || read_pointer(&*engine, id).is_some_and(|it| it.applied.is_some()));
+    let has_rows = esker_env::spawn_blocking(move || {
+        // An interrupted first snapshot or deletion leaves rows that no pointer names.
+        let is_left =
+            |name: &String| name.starts_with(&keyspace_prefix(id)) && has_other_rows(&*engine, name, &[]);
+        read_pointer(&*engine, id).is_some_and(|it| it.applied.is_some())
+            || engine.keyspaces().is_ok_and(|names| names.iter().any(is_left))
+    });
     Ok(log.entries.is_some()
         || log.purged.is_some()
         || has_rows.await.map_err(|error| StartError::group(id, error))?)
