@@ -10,6 +10,7 @@ use clap::Args;
 use esker_client::api::erase::{ErasePlan, Holder};
 use esker_client::api::jobs::Job;
 use esker_s3::printable::printable;
+use esker_types::ObjectKey;
 use std::fmt::Write as _;
 
 pub(crate) const HELP: &str = "\
@@ -59,11 +60,13 @@ pub(crate) async fn run(cx: &Context, given: Erase) -> Result<Report, Error> {
     let (text, subject) = (describe(&plan), printable(&given.location.to_string()).into_owned());
     // A mistyped key must not pass for an erasure.
     let is_held = has_data(&plan);
-    if !is_held
-        && !key.ends_with('/')
-        && client.plan_erase(bucket, &format!("{key}/")).await.is_ok_and(|it| has_data(&it))
-    {
-        return Err(Error::Failed(format!("{subject} is a folder; to erase all of it, end it with a slash")));
+    let folder = format!("{key}/");
+    let may_be_folder = !is_held && !key.ends_with('/') && ObjectKey::parse(&folder).is_ok();
+    if may_be_folder && is_folder(client.plan_erase(bucket, &folder).await)? {
+        return Err(Error::Failed(format!(
+            "{subject} is a folder; to erase all of it, end it with a slash. If you mean a deleted key of that name, give any \
+             unused name with --deleted"
+        )));
     }
     if !is_held && !given.deleted {
         return Err(Error::Failed(format!(
@@ -92,7 +95,15 @@ pub(crate) async fn run(cx: &Context, given: Erase) -> Result<Report, Error> {
         "\nesker: running as the job {}, which Ctrl-C does not stop; esker job cancel does",
         started.id
     ));
-    Ok(outcome(&subject, is_held, &job::finish(client, started).await?))
+    Ok(outcome(&subject, given.deleted, &job::finish(client, started).await?))
+}
+
+/// The caller may be allowed the key alone.
+fn is_folder(plan: Result<ErasePlan, esker_client::Error>) -> Result<bool, Error> {
+    match plan {
+        Err(error) if error.is("AccessDenied") => Ok(false),
+        plan => Ok(has_data(&plan?)),
+    }
 }
 
 fn has_data(plan: &ErasePlan) -> bool {
@@ -125,14 +136,14 @@ fn describe(plan: &ErasePlan) -> String {
     format!("{text}\n{}\n", notes.join("\n"))
 }
 
-fn outcome(subject: &str, was_held: bool, done: &Job) -> Report {
+fn outcome(subject: &str, was_deleted: bool, done: &Job) -> Report {
     if done.failed > 0 {
         let holders = counted(done.failed, "holder still has", "holders still have");
         return Report::new(job::details(done), done).failing(Error::Failed(format!("{holders} {subject}")));
     }
-    let text = match was_held {
-        true => format!("{subject} is erased, and no node's files have its bytes\n"),
-        false => format!(
+    let text = match was_deleted {
+        false => format!("{subject} is erased, and no node's files have its bytes\n"),
+        true => format!(
             "No node's files have deleted data any more. If {subject} was ever copied, those copies keep its bytes.\n"
         ),
     };

@@ -11,6 +11,7 @@
 //! not committed are given up explicitly ([`metadata::Pending`]), however the write ends.
 
 pub mod authorize;
+mod backups;
 mod batch_rows;
 mod breaker;
 pub mod bucket_access;

@@ -273,7 +273,7 @@ fn end_to_end_waits(context: &Context<'_>, part: Part) -> Result<(), TaskError> 
     };
     std::thread::scope(|scope| {
         let faults = scope.spawn(|| run_only("test faults", "--test-threads=1", &WAITING_FAULTS));
-        let scenarios = run_only("test scenarios", "--test-threads=8", &WAITING_SCENARIOS);
+        let scenarios = run_only("test scenarios", "--test-threads=9", &WAITING_SCENARIOS);
         scenarios.and(faults.join().expect("steps don't panic"))
     })
 }

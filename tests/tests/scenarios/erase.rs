@@ -220,6 +220,17 @@ async fn a_removed_node_and_groups_that_have_moved_do_not_hold_it_up() {
     assert_eq!(marker.holders(&dirs), [] as [PathBuf; 0]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_that_is_taken_while_the_job_waits_is_named() {
+    let (server, dir) = (Server::start(), scratch_dir());
+    let bucket = Bucket::create(&server, State::Enabled).await.name;
+    put(&server, &bucket, "key", Marker::new(1).body(LENGTHS[1]));
+    let id = esker(&server, &format!("erase {bucket}/key --yes --detach")).success();
+    esker_aws(&server, &["backup", dir.path().join("saved").to_str().expect("a plain path")]).success();
+    let told = esker(&server, &format!("job watch {}", id.trim()));
+    assert!(told.code == Some(1) && told.stdout.contains("a backup that ran meanwhile"), "{told:?}");
+}
+
 /// Adds a user with these statements, and returns what runs a command as that user.
 fn user(server: &Server, name: &str, statements: &Value) -> impl Fn(&str) -> Finished + use<> {
     let dir = scratch_dir();

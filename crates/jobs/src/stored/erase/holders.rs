@@ -29,7 +29,7 @@ const SNAPSHOT_KEYS_MAX: usize = 200;
 const SHARED_MAX: usize = 200_000;
 
 const NOTES: [&str; 2] = [
-    "The cluster can't see finished backups, the disks of nodes that have left, or copies with data of their own, \
+    "The cluster can't see finished backups, disks and nodes that it has given up or removed, or copies with data of their own, \
      such as those that were made in parts. Remove those yourself.",
     "All other deleted data is collected early, too. A download may break off a minute after its data was deleted or replaced.",
 ];

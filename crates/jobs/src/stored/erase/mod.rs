@@ -33,6 +33,9 @@ use std::time::Duration;
 const MIRROR_PAUSE: Duration = Duration::from_secs(1);
 const MIRROR_ATTEMPTS: u32 = 30;
 
+/// The parameter that says how many backups had begun before the job.
+const BACKUPS: &str = "_backups";
+
 pub(super) struct Erase;
 
 /// The job's cursor.
@@ -64,8 +67,8 @@ struct Pass {
     began_micros: u64,
     is_last: bool,
     met_backup: bool,
-    /// Whether anything was outstanding before the last pass. If it has gone since, its bytes may have escaped.
-    had_holders: bool,
+    /// How many versions and uploads were left before the last pass. The bytes of one that has gone since may have escaped.
+    left: u64,
 }
 
 /// Admits an operator who may also delete under the key.
@@ -111,6 +114,7 @@ impl Kind for Erase {
                 ("bucket", bucket.to_string()),
                 ("prefix", key.to_owned()),
                 ("sequence", summary.sequence.0.to_string()),
+                (BACKUPS, jobs.objects.count_backups().await?.to_string()),
             ];
             if summary.mfa_delete == Some(MfaDelete::Enabled) {
                 let purpose = format!("erase {bucket} {} {key}", summary.sequence.0);
@@ -173,6 +177,10 @@ fn is_outstanding(holder: &Holder) -> bool {
     ![HolderKind::Copy, HolderKind::Backup, HolderKind::Snapshot].contains(&holder.kind)
 }
 
+fn count_left(holders: &[Holder]) -> u64 {
+    holders.iter().filter(|holder| is_outstanding(holder)).map(|holder| holder.count).sum()
+}
+
 /// One step of a job.
 struct Erasing<'a> {
     jobs: &'a StoredJobs,
@@ -232,12 +240,15 @@ impl Erasing<'_> {
                 self.remove(&at, |version| !is_object(version)).await?.map_or_else(first_pass, Stage::Markers)
             }
             Stage::Garbage(mut pass) => {
-                let had_any = traces::collect_garbage(objects, &mut pass.met_backup).await?;
+                let had_any = traces::collect_garbage(objects).await?;
+                // Until now, a backup has saved small objects with their garbage.
+                if !pass.is_last {
+                    pass.met_backup =
+                        objects.count_backups().await?.to_string() != self.job.parameter(BACKUPS);
+                }
                 if had_any && pass.is_last { Stage::Shards(pass) } else { Stage::Files(pass) }
             }
-            Stage::Shards(pass) => {
-                traces::collect_garbage(objects, &mut false).await.map(|_| Stage::Files(pass))?
-            }
+            Stage::Shards(pass) => traces::collect_garbage(objects).await.map(|_| Stage::Files(pass))?,
             Stage::Files(pass @ Pass { began_micros, is_last, .. }) => {
                 let control = self.jobs.control.as_deref().ok_or(ErrorCode::ServiceUnavailable)?;
                 let (job, began) = (self.job.record.id.0, Timestamp(began_micros));
@@ -246,12 +257,11 @@ impl Erasing<'_> {
                 if is_last {
                     return Ok(Some(Stage::Verdict(pass)));
                 }
-                let had_holders = self.report(|_| false).await?.iter().any(is_outstanding);
-                Stage::Garbage(Pass { is_last: true, had_holders, ..pass })
+                let left = count_left(&self.report(|_| false).await?);
+                Stage::Garbage(Pass { is_last: true, left, ..pass })
             }
             Stage::Verdict(pass) => {
-                self.report(is_outstanding).await?;
-                if pass.had_holders && self.failures.is_empty() {
+                if count_left(&self.report(is_outstanding).await?) < pass.left {
                     let remedy = "Its bytes may be left. Erase again, with --deleted.";
                     self.failures.push(("a holder that has gone meanwhile".to_owned(), remedy.to_owned()));
                 }

@@ -33,8 +33,8 @@ fn outstanding(reason: String) -> S3Error {
 }
 
 /// Collects the garbage that all groups have now, beside their leaders, which wait for the full grace period. Returns whether there
-/// was any. Sets `met_backup` if one was running meanwhile: it saves small objects with their garbage.
-pub(super) async fn collect_garbage(objects: &Objects, met_backup: &mut bool) -> Result<bool, S3Error> {
+/// was any.
+pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> {
     let span = async |group| objects.metadata.ask(group, GetGarbageSpan { now: objects.now() }).await;
     let mut due = Vec::new();
     for group in objects.metadata.groups().await?.open() {
@@ -55,7 +55,6 @@ pub(super) async fn collect_garbage(objects: &Objects, met_backup: &mut bool) ->
         loop {
             collector.collect().await.map_err(unavailable)?;
             let left = span(group).await?;
-            *met_backup |= left.first_held.is_some();
             if left.first >= end {
                 break;
             }
