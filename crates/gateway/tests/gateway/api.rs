@@ -162,7 +162,8 @@ async fn a_wrong_action_or_kind_gets_the_released_error() {
     let world = Scene::new().await.world;
     let kinds = "The kind must be one of encrypt, rewrap, empty, erase, verify, fork, mirror-verify, import-copy, \
                  import-verify, import-finish.";
-    let jobs = "The action must be list, show, origin or imports with GET, or start, pause, resume or cancel with POST.";
+    let jobs = "The action must be list, show, origin, imports or plan-erase with GET, or start, pause, resume or cancel \
+                with POST.";
     let targets = "The action must be list with GET, or add, check, test, skip or remove with POST.";
     let groups = "It must be set or assign.";
     for (target, message, name, value) in [
