@@ -66,7 +66,7 @@ impl<'a> Folder<'a> {
         self.at.map(moment).or(self.snapshot.map(str::to_owned))
     }
 
-    /// Where the slider stands; none for now.
+    /// Where the slider stands; none for the present.
     fn time(&self) -> Option<Timestamp> {
         self.at.or(self.taken)
     }
