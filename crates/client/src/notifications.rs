@@ -204,19 +204,10 @@ impl Client {
 
 fn put(bucket: &str, kept: &[Element], added: Option<&Rule>) -> Request {
     let document = Writer::document(ROOT, None, |w| {
-        copy(w, kept);
+        kept.iter().for_each(|rule| w.tree(rule));
         if let Some(rule) = added {
             w.element("QueueConfiguration", |w| rule.write(w));
         }
     });
     Request::bucket(Method::PUT, bucket).flag("notification").checked_body(document)
-}
-
-fn copy(w: &mut Writer, elements: &[Element]) {
-    for Element { name, text, children } in elements {
-        match children.is_empty() {
-            true => w.text(name, text),
-            false => w.element(name, |w| copy(w, children)),
-        }
-    }
 }

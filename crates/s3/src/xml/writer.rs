@@ -64,7 +64,7 @@ impl Writer {
     }
 
     /// An element with all that it holds.
-    pub(crate) fn tree(&mut self, element: &Element) {
+    pub fn tree(&mut self, element: &Element) {
         self.element(&element.name, |w| {
             w.characters(&element.text);
             element.children.iter().for_each(|child| w.tree(child));
