@@ -13,7 +13,7 @@ pub fn aside(store: &Path) -> PathBuf {
 }
 
 /// Where a store is while it is removed, so that nobody opens half of it.
-fn discarded(store: &Path) -> PathBuf {
+pub fn discarded(store: &Path) -> PathBuf {
     store.with_extension("discarded")
 }
 

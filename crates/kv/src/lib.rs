@@ -33,7 +33,7 @@ mod wait;
 
 pub use self::fjall::{Commits, FjallEngine, Gap, Salvage, SalvagedRow, SalvagedRows, find_corrupt_file};
 pub use self::sled::SledEngine;
-pub use aside::{aside, is_aside, put_aside, remove_aside};
+pub use aside::{aside, discarded, is_aside, put_aside, remove_aside};
 pub use batch::{Batch, Op};
 pub use damage::{Damage, recorded_damage};
 pub use engine::{Durability, Engine, Pace, Pairs, View, Visit};

@@ -3,13 +3,14 @@
 //! Nothing of it is stored. A job keeps asking until the node is done, so after a restart the node simply begins again.
 
 use crate::replica_host::ReplicaHost;
+use crate::unfinished::{BEFORE_RECOVERY, RECOVERING};
 use esker_client::api::Second;
 use esker_cluster::background::{Background, Stray};
 use esker_env::{DirEntry, DiskError};
 use esker_metadata::shred_index;
 use esker_rpc::ShredTicket;
 use esker_storage::NodeStore;
-use esker_storage::datadir::REPLACED;
+use esker_storage::datadir::{DataDir, REPLACED};
 use esker_types::BlobId;
 use futures::FutureExt;
 use std::collections::BTreeMap;
@@ -24,8 +25,6 @@ use tokio_util::task::AbortOnDropHandle;
 /// A run that no job has asked about for this long is dropped.
 const IDLE_MAX: Duration = Duration::from_secs(600);
 const RUNS_MAX: usize = 256;
-/// How the folders begin that hold a node's earlier files, beside those of `--rejoin-as-new`.
-const SET_ASIDE: [&str; 4] = ["before-recovery-", "recovering", "kv.damaged", "kv.discarded"];
 const STOPPING: &str = "it is stopping";
 
 /// How far a run has come. Other nodes read this as JSON.
@@ -209,8 +208,10 @@ fn entries(host: &ReplicaHost, dir: &Path) -> Result<Vec<DirEntry>, DiskError> {
 /// A folder with files that the node no longer uses, and leaves to its operator.
 fn set_aside(host: &ReplicaHost) -> Result<Option<PathBuf>, DiskError> {
     let (dirs, entries) = (&host.settings.data_dirs, |dir: &Path| entries(host, dir));
-    let is_set_aside =
-        |name: &str| name.starts_with(REPLACED) || SET_ASIDE.iter().any(|it| name.starts_with(it));
+    let indexes = [esker_kv::aside, esker_kv::discarded].map(|of| of(&DataDir::kv_in(Path::new(""))));
+    let prefixes =
+        || indexes.iter().filter_map(|path| path.to_str()).chain([REPLACED, BEFORE_RECOVERY, RECOVERING]);
+    let is_set_aside = |name: &str| prefixes().any(|prefix| name.starts_with(prefix));
     for dir in dirs.others.iter().chain([&dirs.system]) {
         if let Some(entry) = entries(dir)?.iter().find(|entry| is_set_aside(&entry.name.to_string_lossy())) {
             return Ok(Some(dir.join(&entry.name)));

@@ -1,7 +1,7 @@
 //! Builds a new index beside a corrupt one.
 
 use super::report::RecoveryReport;
-use super::swap::{BUILDING, NEW};
+use super::swap::NEW;
 use crate::BackupError;
 use crate::stopped::StoppedNode;
 use esker_erasure::Trailer;
@@ -19,6 +19,7 @@ use esker_metadata::{Layout, Recovery, Remains, Seed};
 use esker_node::backup_service::read_whole;
 use esker_node::open_stores::{self, Words, World};
 use esker_node::start_error::StartError;
+use esker_node::unfinished::RECOVERING;
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, IndexStart, NodeStore};
 use esker_types::{
@@ -75,7 +76,7 @@ impl Rebuilt {
         if *has_replica && !dir.is_formed(&*world.disk)? {
             return Err(BackupError::Usage(format!("{} has never had an index", dir.path().display())));
         }
-        let folder = dir.path().join(BUILDING);
+        let folder = dir.path().join(RECOVERING);
         if world.disk.metadata(&folder)?.is_some() {
             world.disk.remove_dir_all(&folder)?;
         }

@@ -6,11 +6,10 @@
 use crate::BackupError;
 use esker_env::{Disk, DiskResult, Permissions, write_atomically};
 use esker_node::open_stores::World;
-use esker_node::unfinished::RECOVERED;
+use esker_node::unfinished::{BEFORE_RECOVERY, RECOVERED};
 use esker_s3::times::format_amz_date;
 use std::path::{Path, PathBuf};
 
-pub(super) const BUILDING: &str = "recovering";
 pub(super) const NEW: &str = "new";
 
 /// Commits the recovery whose durable files are in `building`.
@@ -36,7 +35,8 @@ pub(super) fn finish(world: &World, data_dir: &Path) -> Result<PathBuf, BackupEr
         }
     }
     disk.remove_dir_all(&folder.join(NEW))?;
-    let mut kept = data_dir.join(format!("before-recovery-{}", format_amz_date(world.clock.now().seconds())));
+    let mut kept =
+        data_dir.join(format!("{BEFORE_RECOVERY}{}", format_amz_date(world.clock.now().seconds())));
     while disk.metadata(&kept)?.is_some() {
         kept.as_mut_os_string().push("+");
     }
