@@ -9,12 +9,14 @@ use e2e::markers::Marker;
 use e2e::program::{Finished, add_store, esker_aws, run};
 use e2e::report::note;
 use e2e::request::{Request, path_of};
-use e2e::server::{Server, scratch_dir};
+use e2e::server::{self, Server, scratch_dir};
 use e2e::serves::Serves;
+use e2e::small_disk::SmallDisk;
 use e2e::undo::send_all;
 use e2e::wait::eventually;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 /// In the index, in segments, and large enough to be coded.
@@ -27,6 +29,14 @@ fn esker(server: &impl Serves, line: &str) -> Finished {
 
 fn parsed(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+/// Resumes the job that a message names, and waits for it.
+fn resume(server: &impl Serves, told: &str) -> Finished {
+    let id = told.split_whitespace().find(|word| word.starts_with("erase:")).expect("it names its job");
+    let id = id.trim_end_matches(|c: char| !c.is_ascii_hexdigit());
+    esker(server, &format!("job resume {id}")).success();
+    esker(server, &format!("job watch {id}"))
 }
 
 /// Returns the version's id.
@@ -183,10 +193,7 @@ async fn it_fails_while_a_node_is_down_and_finishes_once_that_is_back() {
     cluster.node_mut(2).start();
     cluster.await_ready();
     assert!(esker(cluster.node(0), "admin status").stdout.contains("erasing is paused"));
-    let id = told.split_whitespace().find(|word| word.starts_with("erase:")).expect("it names its job");
-    let id = id.trim_end_matches(|c: char| !c.is_ascii_hexdigit());
-    esker(cluster.node(1), &format!("job resume {id}")).success();
-    esker(cluster.node(1), &format!("job watch {id}")).success();
+    resume(cluster.node(1), &told).success();
     scene.assert_is_gone_from(&dirs);
     cluster.nodes().iter().for_each(|node| scene.assert_only_the_others_are_served(node));
 }
@@ -202,12 +209,14 @@ async fn a_removed_node_and_groups_that_have_moved_do_not_hold_it_up() {
     let [_, last] = [cluster.add(), cluster.add()];
     cluster.await_ready();
     let address = cluster.node(last).cluster_address();
-    cluster.admin(0, &["node", "drain", &address]).success();
-    let removed = eventually("the node is removed", 2 * PATIENCE, || {
-        let told = cluster.admin(0, &["node", "remove", &address]);
-        if told.code == Some(0) { Ok(()) } else { Err(told.stderr) }
-    });
-    removed.unwrap_or_else(|why| panic!("{why}"));
+    // A node can be ready before the others list it.
+    for verb in ["drain", "remove"] {
+        let done = eventually(verb, 2 * PATIENCE, || {
+            let told = cluster.admin(0, &["node", verb, &address]);
+            if told.code == Some(0) { Ok(()) } else { Err(told.stderr) }
+        });
+        done.unwrap_or_else(|why| panic!("{why}"));
+    }
     cluster.node_mut(last).kill9();
     let staying = &cluster.nodes()[..last];
     let has_left = || staying.iter().any(|node| node.logs().contains("a group that it has left"));
@@ -229,6 +238,90 @@ async fn a_backup_that_is_taken_while_the_job_waits_is_named() {
     esker_aws(&server, &["backup", dir.path().join("saved").to_str().expect("a plain path")]).success();
     let told = esker(&server, &format!("job watch {}", id.trim()));
     assert!(told.code == Some(1) && told.stdout.contains("a backup that ran meanwhile"), "{told:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the job pauses again and again"]
+async fn earlier_files_pause_it_until_they_are_deleted() {
+    let server = Server::start();
+    let scene = Scene::new(&server).await;
+    let folders =
+        ["before-recovery-20270104T000000Z", "kv.discarded"].map(|name| server.data_dir().join(name));
+    for folder in &folders {
+        std::fs::create_dir(folder).expect("it is ours");
+        std::fs::write(folder.join("rows"), scene.erased[0].body(100)).expect("it is ours");
+    }
+    let mut ended = scene.erase(&server);
+    for folder in &folders {
+        let told = ended.failure();
+        assert!(told.contains(folder.to_str().expect("a plain path")), "{told}");
+        std::fs::remove_dir_all(folder).expect("the node has left it alone");
+        ended = resume(&server, &told);
+    }
+    ended.success();
+    scene.assert_is_gone_from(&[server.data_dir()]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: it waits for the job to give up"]
+async fn a_backup_of_a_holder_that_goes_during_a_pause_is_named() {
+    let (server, dir) = (Server::start(), scratch_dir());
+    let (bucket, marker) = (Bucket::create(&server, State::Enabled).await.name, Marker::new(1));
+    let version = put(&server, &bucket, "key", marker.body(LENGTHS[0]));
+    let obstacle = server.data_dir().join("recovering");
+    std::fs::create_dir(&obstacle).expect("it is ours");
+    let allow = json!({"Effect": "Allow", "Action": "*", "Resource": "*"});
+    let deny =
+        json!({"Effect": "Deny", "Action": "s3:DeleteObjectVersion", "Resource": "arn:aws:s3:::*/key"});
+    let told = user(&server, "anna", &json!([allow, deny]))(&format!("erase {bucket}/key --yes")).failure();
+
+    esker_aws(&server, &["backup", dir.path().join("saved").to_str().expect("a plain path")]).success();
+    send(&server, Request::new("DELETE", &path_of(&bucket, "key")).query("versionId", &version))
+        .expect_status(204);
+    std::fs::remove_dir(obstacle).expect("it is empty");
+    let ended = resume(&server, &told);
+    assert!(ended.code == Some(1) && ended.stdout.contains("a backup that ran meanwhile"), "{ended:?}");
+    assert_eq!(marker.holders(&[server.data_dir()]), [] as [PathBuf; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: it waits for the job to give up"]
+async fn sled_never_reports_an_erasure() {
+    let server = Server::start_with(server::Options::default().args(&["--engine", "sled"]));
+    let scene = Scene::new(&server).await;
+    let told = scene.erase(&server).failure();
+    assert!(told.contains("use fjall"), "{told}");
+    scene.assert_only_the_others_are_served(&server);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: it waits for the job to give up"]
+async fn a_full_disk_pauses_it_until_there_is_room() {
+    let dir = scratch_dir();
+    let disk = SmallDisk::at(dir.path());
+    let options = server::Options::default().args(&["--disk-reserve", "32MiB"]);
+    let server = Server::start_in(&dir.path().join("data"), options).unwrap_or_else(|why| panic!("{why}"));
+    let scene = Scene::new(&server).await;
+    disk.fill(24 << 20);
+    let told = scene.erase(&server).failure();
+    assert!(told.contains("free some space"), "{told}");
+    disk.empty();
+    resume(&server, &told).success();
+    scene.assert_is_gone_from(&[server.data_dir()]);
+    scene.assert_only_the_others_are_served(&server);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: such a store's time runs at half speed"]
+async fn a_store_whose_time_is_hours_ahead_erases() {
+    let (data, options) = (Arc::new(scratch_dir()), server::Options::default);
+    let start = |options| Server::start_on(&data, options).unwrap_or_else(|why| panic!("{why}"));
+    start(options().env("ESKER_TEST_CLOCK_OFFSET_SECONDS", "14400")).sigterm_and_wait();
+    let server = start(options());
+    let scene = Scene::new(&server).await;
+    scene.erase(&server).success();
+    assert!(server.logs().contains("ahead of the clock"));
+    scene.assert_is_gone_from(&[server.data_dir()]);
 }
 
 /// Adds a user with these statements, and returns what runs a command as that user.

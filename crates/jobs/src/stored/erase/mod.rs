@@ -66,6 +66,9 @@ enum Stage {
 struct Pass {
     began_micros: u64,
     is_last: bool,
+    /// Whether anything outlasted the removals. A backup can save that until it goes, however late.
+    #[serde(default)]
+    had_holders: bool,
     met_backup: bool,
     /// How many versions and uploads were left before the last pass. The bytes of one that has gone since may have escaped.
     left: u64,
@@ -201,7 +204,9 @@ impl Erasing<'_> {
         let is_mirror = self.allowed.bucket()?.mirrored().is_some();
         let is_object = |version: &VersionEntry| version.record.object().is_some();
         let objects = &*self.jobs.objects;
-        let first_pass = || Stage::Garbage(Pass { began_micros: objects.now().0, ..Pass::default() });
+        let first_pass = |had_holders| {
+            Stage::Garbage(Pass { began_micros: objects.now().0, had_holders, ..Pass::default() })
+        };
         Ok(Some(match stage {
             Stage::Copies => {
                 self.report(|holder| holder.kind == HolderKind::Copy).await?;
@@ -231,20 +236,20 @@ impl Erasing<'_> {
                 // A backup may have read the key, and be over by the end.
                 let holders = self.report(|holder| holder.kind == HolderKind::Backup).await?;
                 if is_mirror || holders.iter().any(is_outstanding) {
-                    first_pass()
+                    first_pass(true)
                 } else {
                     Stage::Markers(versions)
                 }
             }
             Stage::Markers(at) => {
-                self.remove(&at, |version| !is_object(version)).await?.map_or_else(first_pass, Stage::Markers)
+                let next = self.remove(&at, |version| !is_object(version)).await?;
+                next.map_or_else(|| first_pass(false), Stage::Markers)
             }
             Stage::Garbage(mut pass) => {
                 let had_any = traces::collect_garbage(objects).await?;
                 // Until now, a backup has saved small objects with their garbage.
                 if !pass.is_last {
-                    pass.met_backup =
-                        objects.count_backups().await?.to_string() != self.job.parameter(BACKUPS);
+                    pass.met_backup = self.has_met_backup().await?;
                 }
                 if had_any && pass.is_last { Stage::Shards(pass) } else { Stage::Files(pass) }
             }
@@ -265,13 +270,18 @@ impl Erasing<'_> {
                     let remedy = "Its bytes may be left. Erase again, with --deleted.";
                     self.failures.push(("a holder that has gone meanwhile".to_owned(), remedy.to_owned()));
                 }
-                if pass.met_backup {
+                if pass.met_backup || (pass.had_holders && self.has_met_backup().await?) {
                     let remedy = "It may have the data. Forget it, and prune its repository.";
                     self.failures.push(("a backup that ran meanwhile".to_owned(), remedy.to_owned()));
                 }
                 return Ok(None);
             }
         }))
+    }
+
+    /// Whether a backup has begun since the job did.
+    async fn has_met_backup(&self) -> Result<bool, S3Error> {
+        Ok(self.jobs.objects.count_backups().await?.to_string() != self.job.parameter(BACKUPS))
     }
 
     fn emptying(&self) -> Result<Emptying<'_>, S3Error> {
@@ -332,5 +342,17 @@ impl Erasing<'_> {
             self.failures.push((holder.to_string(), holder.remedy.as_deref().unwrap_or(later).to_owned()));
         }
         Ok(plan.holders)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pass_that_was_stored_with_fewer_fields_is_read() {
+        let cursor = r#"{"Files":{"began_micros":7,"is_last":true,"met_backup":true,"left":2}}"#;
+        let stage = serde_json::from_str(cursor).unwrap();
+        assert!(matches!(stage, Stage::Files(Pass { began_micros: 7, is_last: true, left: 2, .. })));
     }
 }

@@ -14,10 +14,12 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// The index reclaims nothing sooner, and readers get this long to finish.
 const GRACE: Duration = Duration::from_millis(Command::LIFETIME_MILLIS_MAX + 100);
+/// The job pauses when a group's oldest garbage has stayed for so long.
+const STALL_MAX: Duration = Duration::from_mins(10);
 const POLL_PAUSE: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(4);
 /// The job pauses when every node that is left has failed so often. That outlasts a restart.
@@ -52,6 +54,7 @@ pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> 
             orphan_age: Duration::MAX,
             resume: None,
         };
+        let (mut oldest, mut since) = (None, Instant::now());
         loop {
             collector.collect().await.map_err(unavailable)?;
             let left = span(group).await?;
@@ -61,6 +64,12 @@ pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> 
             if left.first_held.is_some_and(|held| held <= left.first) {
                 let reason =
                     "A running backup still needs the deleted data. Resume this job once it has ended.";
+                return Err(outstanding(reason.to_owned()));
+            }
+            if oldest.replace(left.first) != Some(left.first) {
+                since = Instant::now();
+            } else if since.elapsed() > STALL_MAX {
+                let reason = "The collection of deleted data makes no progress. See esker admin status, and then resume this job.";
                 return Err(outstanding(reason.to_owned()));
             }
             sleep(POLL_PAUSE).await;
