@@ -10,7 +10,6 @@ use clap::Args;
 use esker_client::api::erase::{ErasePlan, Holder};
 use esker_client::api::jobs::Job;
 use esker_s3::printable::printable;
-use esker_types::ObjectKey;
 use std::fmt::Write as _;
 
 pub(crate) const HELP: &str = "\
@@ -58,17 +57,13 @@ pub(crate) async fn run(cx: &Context, given: Erase) -> Result<Report, Error> {
     let (client, Location { bucket, prefix: key }) = (&cx.client, &given.location);
     let plan = client.plan_erase(bucket, key).await?;
     let (text, subject) = (describe(&plan), printable(&given.location.to_string()).into_owned());
-    // A mistyped key must not pass for an erasure.
-    let is_held = has_data(&plan);
-    let folder = format!("{key}/");
-    let may_be_folder = !is_held && !key.ends_with('/') && ObjectKey::parse(&folder).is_ok();
-    if may_be_folder && is_folder(client.plan_erase(bucket, &folder).await)? {
+    if client.lacks_slash(&plan).await? {
         return Err(Error::Failed(format!(
             "{subject} is a folder; to erase all of it, end it with a slash. If you mean a deleted key of that name, give any \
              unused name with --deleted"
         )));
     }
-    if !is_held && !given.deleted {
+    if !plan.has_data() && !given.deleted {
         return Err(Error::Failed(format!(
             "no version, upload, snapshot or fork has {subject}; check the spelling. If its versions are deleted already, \
              pass --deleted to erase their bytes"
@@ -96,18 +91,6 @@ pub(crate) async fn run(cx: &Context, given: Erase) -> Result<Report, Error> {
         started.id
     ));
     Ok(outcome(&subject, given.deleted, &job::finish(client, started).await?))
-}
-
-/// The caller may be allowed the key alone.
-fn is_folder(plan: Result<ErasePlan, esker_client::Error>) -> Result<bool, Error> {
-    match plan {
-        Err(error) if error.is("AccessDenied") => Ok(false),
-        plan => Ok(has_data(&plan?)),
-    }
-}
-
-fn has_data(plan: &ErasePlan) -> bool {
-    plan.holders.iter().any(|holder| holder.count > 0)
 }
 
 fn describe(plan: &ErasePlan) -> String {

@@ -4,6 +4,7 @@ use super::jobs::Job;
 use super::{Call, Second};
 use crate::format::{bytes, counted};
 use crate::{Client, Error, Request};
+use esker_types::ObjectKey;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
@@ -27,6 +28,13 @@ pub struct ErasePlan {
     pub notes: Vec<String>,
     /// Whether the bucket has MFA delete.
     pub needs_mfa: bool,
+}
+
+impl ErasePlan {
+    /// Whether anything is known to have the key. If not, it may be mistyped, which must not pass for an erasure.
+    pub fn has_data(&self) -> bool {
+        self.holders.iter().any(|holder| holder.count > 0)
+    }
 }
 
 /// Something that has data of the key.
@@ -140,6 +148,19 @@ impl Client {
     /// Finds all holders of a key or a folder, and changes nothing.
     pub async fn plan_erase(&self, bucket: &str, key: &str) -> Result<ErasePlan, Error> {
         self.job_call(request(Call::PlanErase, bucket, key)).await
+    }
+
+    /// Whether the plan's key is a folder that lacks the slash at its end.
+    pub async fn lacks_slash(&self, plan: &ErasePlan) -> Result<bool, Error> {
+        let folder = format!("{}/", plan.key);
+        if plan.has_data() || plan.key.ends_with('/') || ObjectKey::parse(&folder).is_err() {
+            return Ok(false);
+        }
+        match self.plan_erase(&plan.bucket, &folder).await {
+            // The caller may be allowed the key alone.
+            Err(error) if error.is("AccessDenied") => Ok(false),
+            plan => Ok(plan?.has_data()),
+        }
     }
 
     /// Starts the job. `mfa` is a device's serial number, a space and its code, or empty.

@@ -26,7 +26,10 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let folder = split_key(key).0;
     let plan = match key {
         "" => Markup::default(),
-        _ => plan(cx, &cx.store.client.plan_erase(bucket, key).await?),
+        _ => {
+            let found = cx.store.client.plan_erase(bucket, key).await?;
+            if cx.store.client.lacks_slash(&found).await? { as_folder(bucket, key) } else { plan(cx, &found) }
+        }
     };
     let content = html! {
         (Frame::of(cx, bucket, folder).await.crumbs(folder, None))
@@ -43,11 +46,21 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("Erase in {bucket}"), content))
 }
 
-fn plan(cx: &Context<'_>, ErasePlan { bucket, key, holders, notes, needs_mfa }: &ErasePlan) -> Markup {
+fn as_folder(bucket: &str, key: &str) -> Markup {
+    let advice = html! {
+        a href=(Url::of_key("erase", bucket, &format!("{key}/"))) { "Show the plan for all of it" }
+        ". If you mean a deleted key of that name, enter any unused name."
+    };
+    html! { div.card { (view::empty("This is a folder", advice)) } }
+}
+
+fn plan(cx: &Context<'_>, plan: &ErasePlan) -> Markup {
+    let ErasePlan { bucket, key, holders, notes, needs_mfa } = plan;
     let table = html! {
-        @if holders.is_empty() {
-            (view::empty("No version, upload or snapshot has this", "Check the spelling. Only the bytes of versions that were deleted earlier will be erased."))
-        } @else {
+        @if !plan.has_data() {
+            (view::empty("No version, upload or snapshot has this", "Check the spelling."))
+        }
+        @if !holders.is_empty() {
             table {
                 thead.unseen { tr { th { "Holder" } th { "Result" } } }
                 tbody {
@@ -64,6 +77,9 @@ fn plan(cx: &Context<'_>, ErasePlan { bucket, key, holders, notes, needs_mfa }: 
     let fields = html! {
         div.stack {
             @for note in notes { p.muted { (note) } }
+            @if !plan.has_data() {
+                label.check { input type="checkbox" name="deleted" required; "Its versions are deleted already: erase their bytes" }
+            }
             @if *needs_mfa { (view::field("MFA delete: the device’s serial number, a space, and its code", "mfa")) }
             (view::field(html! { span { "Type " code { (printable(key)) } " to confirm" } }, "confirm"))
             div { button.primary.danger { "Erase for good" } }
