@@ -275,7 +275,7 @@ def promotes_by_force(browser: Keyboard) -> None:
     far.ok("PUT", "/lost?policy", policy_of(deny))
     add_mirror(browser, "lost")
     browser.press("Promote by force…")
-    for text in ("lost has all changes up to", "The Deny statement Legal"):
+    for text in ("lost has all changes as of", "The Deny statement Legal"):
         browser.sees(text)
     send(browser, "Promote by force", {"confirm": "last"})
     browser.sees("Nothing was changed.")
@@ -333,6 +333,15 @@ def erases(browser: Keyboard) -> None:
     for key in ("passport", "passport-photo"):
         s3.put_object(Bucket="papers", Key=key, Body=b"private")
     near.ok("POST", "/papers?esker-snapshots&action=take&name=old")
+    s3.put_object(Bucket="papers", Key="visas/2019", Body=b"private")
+    browser.open("erase?bucket=papers&key=visas")
+    browser.press("Show the plan for all of it")
+    browser.sees("the bucket (1 version")
+    browser.open("erase?bucket=papers&key=pasport")
+    browser.sees("Check the spelling")
+    examine(browser, "erase-nothing")
+    browser.fill("confirm", "pasport")
+    browser.press("Erase for good")
     browser.open("object?bucket=papers&key=passport")
     browser.press("Erase…")
     browser.sees("snapshot: old")
@@ -342,7 +351,10 @@ def erases(browser: Keyboard) -> None:
     send(browser, "Erase for good", {"confirm": "passport"})
     browser.sees("Erase papers/passport for good")
     browser.until(lambda: near.send("GET", "/papers--at-old/passport").status == 403)
-    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="papers")["Contents"]] == ["passport-photo"]
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="papers")["Contents"]] == ["passport-photo", "visas/2019"]
+    browser.open("erase?bucket=papers&key=long-gone")
+    send(browser, "Erase for good", {"deleted": " ", "confirm": "long-gone"})
+    browser.sees("Erase papers/long-gone for good")
 
 
 def works_with_one_bucket(browser: Keyboard) -> None:

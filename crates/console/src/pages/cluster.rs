@@ -67,7 +67,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         (findings(&status))
         @for note in &status.notes { p.muted { "Note: " (note) } }
         @if !status.buckets_without_versioning.is_empty() {
-            p.notice.warning {
+            p.muted {
                 "Buckets without versioning, where nothing can be undone: " (status.buckets_without_versioning.join(", "))
             }
         }

@@ -62,7 +62,7 @@ pub(crate) fn line(title: &str, points: &[(Timestamp, Option<f64>)], scale: Scal
     let (unit, top) = (scale.unit, scale.top(values.iter().map(|point| point.1).fold(0.0, f64::max)));
     let since = |time: Timestamp| time.millis().saturating_sub(begins.millis());
     let x = |time: Timestamp| since(time) * 600 / since(*ends).max(1);
-    let (mut strokes, mut areas) = (String::new(), String::new());
+    let (mut strokes, mut dots, mut areas) = (String::new(), String::new(), String::new());
     for run in points.split(|(_, value)| value.is_none()) {
         let (Some(first), Some(last)) = (run.first(), run.last()) else { continue };
         let corners: Vec<_> = run
@@ -70,14 +70,14 @@ pub(crate) fn line(title: &str, points: &[(Timestamp, Option<f64>)], scale: Scal
             .map(|(at, value)| format!("{} {:.0}", x(*at), 100.0 - 100.0 * value.unwrap_or(0.0) / top))
             .collect();
         // The empty last stroke makes a dot of a single point.
-        strokes += &format!("M{}h0", corners.join("L"));
+        *(if run.len() == 1 { &mut dots } else { &mut strokes }) += &format!("M{}h0", corners.join("L"));
         areas += &format!("M{} 100L{}L{} 100Z", x(first.0), corners.join("L"), x(last.0));
     }
     let content = html! {
         div.chart {
             div.axis.scale { @for value in [top, top / 2.0, 0.0] { span { (unit(value)) } } }
             svg viewBox="0 0 600 100" preserveAspectRatio="none" aria-hidden="true" {
-                path.rules d="M0 0H600M0 50H600M0 100H600" {} path.area d=(areas) {} path.line d=(strokes) {}
+                path.rules d="M0 0H600M0 50H600M0 100H600" {} path.area d=(areas) {} path.line d=(strokes) {} path.line.dots d=(dots) {}
             }
             div.axis.period { (time(*begins)) (time(*ends)) }
         }
@@ -104,7 +104,10 @@ mod tests {
         let points: Vec<_> =
             (0..).map(|minute| Timestamp::from_millis(minute * 60_000)).zip(values).collect();
         let chart = line("Memory", &points, Scale::BYTES).into_string();
-        assert!(chart.contains(r#"d="M100 50L200 25h0M400 100h0""#), "{chart}");
+        assert!(
+            chart.contains(r#"d="M100 50L200 25h0""#) && chart.contains(r#"dots" d="M400 100h0""#),
+            "{chart}"
+        );
         assert!(chart.contains("<span>2.0 KiB</span><span>1.0 KiB</span><span>0 B</span>"), "{chart}");
         assert_eq!(
             [0.0, 1.0, 1024.0, 1025.0].map(|highest| Scale::BYTES.top(highest)),

@@ -60,7 +60,7 @@ fn facts(mirror: &Mirror) -> Markup {
 
 fn how_far(mirror: &Mirror) -> Markup {
     html! {
-        "all changes up to " (mirror.sequence) ", as of "
+        "all changes as of "
         @if let Some((time, lag)) = mirror.as_of.as_ref().zip(mirror.lag_seconds) { (time_text(time)) " (" (span(lag)) " ago)" }
         @else { "an unknown time" }
         @if mirror.behind > 0 { ", but lacks " (plural(mirror.behind, "known change")) " of its source" }

@@ -114,7 +114,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     };
     let content = html! {
         (frame.crumbs(folder, at))
-        (view::heading(printable(object.name()), "", html! { (actions) (super::erase::link(cx, object.bucket, object.key)) }))
+        (view::heading(printable(object.name()), "", html! { (super::erase::link(cx, object.bucket, object.key)) (actions) }))
         @if !is_current {
             div.notice.warning {
                 p { "This is an older version." } a.button href=(object.home()) { "Show the current one" }
