@@ -201,6 +201,13 @@ fn take_precautions(settings: &Settings) {
     {
         tracing::warn!("{risk}");
     }
+    if (1..1 << 20).contains(&settings.erasure_memory_bytes) {
+        tracing::warn!(
+            "--erasure-memory is only {} bytes, so uploads will be replicated first and coded later; \
+             give a unit, as in 96MiB",
+            settings.erasure_memory_bytes
+        );
+    }
     if settings.node.engine == EngineKind::Sled {
         tracing::warn!(
             "--engine sled is for comparison only: a power cut may damage even synced rows; \

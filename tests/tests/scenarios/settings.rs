@@ -256,3 +256,11 @@ async fn settings_sigterm_lets_a_request_that_runs_finish() {
     let body = bucket.get_version("k", &id.expect("an id")).await.expect("there");
     assert_eq!(body.len(), 8 << 20);
 }
+
+#[test]
+fn erasure_memory_without_a_unit_is_warned_of() {
+    for (size, is_warned_of) in [("96", true), ("96MiB", false), ("0", false)] {
+        let server = Server::start_with(Options::default().args(&["--erasure-memory", size]));
+        assert_eq!(server.logs().contains("--erasure-memory is only"), is_warned_of, "{size}");
+    }
+}
