@@ -264,6 +264,26 @@ async fn earlier_files_pause_it_until_they_are_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "only with --long: it waits for the job to give up"]
+async fn a_mirror_that_is_detached_during_a_pause_is_named() {
+    let (server, mirror) = (Server::start(), Server::start());
+    let bucket = Bucket::create(&server, State::Enabled).await.name;
+    put(&server, &bucket, "key", Marker::new(1).body(LENGTHS[0]));
+    add_store(&mirror, "main", &server.endpoint());
+    esker(&mirror, &format!("mirror add main/{bucket}")).success();
+    let obstacle = server.data_dir().join("recovering");
+    std::fs::create_dir(&obstacle).expect("it is ours");
+    let told = esker(&server, &format!("erase {bucket}/key --yes")).failure();
+
+    let readers = esker(&server, &format!("reader list {bucket}")).success();
+    let reader = readers.split_whitespace().find(|word| word.starts_with("mirror")).expect("it is listed");
+    esker(&server, &format!("reader remove {bucket} {reader} --yes")).success();
+    std::fs::remove_dir(obstacle).expect("it is empty");
+    let ended = resume(&server, &told);
+    assert!(ended.code == Some(1) && ended.stdout.contains("detached meanwhile"), "{ended:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: it waits for the job to give up"]
 async fn a_backup_of_a_holder_that_goes_during_a_pause_is_named() {
     let (server, dir) = (Server::start(), scratch_dir());
     let (bucket, marker) = (Bucket::create(&server, State::Enabled).await.name, Marker::new(1));

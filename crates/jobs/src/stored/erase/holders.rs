@@ -65,6 +65,30 @@ pub(super) async fn may_erase_kept(
     Ok(visible(decided.and_then(|allowed| allowed.for_incarnation(bucket.id)))?.is_some())
 }
 
+/// The bucket's mirrors, and the targets to which it replicates the key.
+pub(super) async fn other_stores(
+    objects: &Objects,
+    bucket: &BucketAccess,
+    key: &str,
+) -> Result<BTreeSet<(HolderKind, String)>, S3Error> {
+    let mut stores = BTreeSet::new();
+    let feed = objects.metadata.ask(bucket.group, GetFeed { bucket: bucket.id }).await?.flatten();
+    for reader in feed.into_iter().flat_map(|feed| feed.readers) {
+        if let Some(mirror) = reader.name.strip_prefix(READER_PREFIX) {
+            stores.insert((HolderKind::Mirror, mirror.to_owned()));
+        }
+    }
+    for configuration in bucket.replication.iter().map(|replication| &replication.configuration) {
+        let target = configuration.role.rsplit(':').next().unwrap_or_default();
+        for rule in &configuration.rules {
+            if key.starts_with(rule.prefix()) || covers(key, rule.prefix()) {
+                stores.insert((HolderKind::Replication, format!("{target}/{}", rule.destination)));
+            }
+        }
+    }
+    Ok(stores)
+}
+
 /// The plan for this sender, but for `needs_mfa`.
 pub(super) async fn survey(
     objects: &Objects,
@@ -89,7 +113,7 @@ pub(super) async fn survey(
     survey.uploads().await?;
     survey.snapshots().await?;
     survey.other_buckets().await?;
-    survey.other_stores().await?;
+    survey.outside().await?;
     let Survey { mut holders, notes, .. } = survey;
     holders.sort_by_key(|holder| holder.kind);
     Ok(ErasePlan { bucket: bucket.name.to_string(), key: key.to_owned(), holders, notes, needs_mfa: false })
@@ -339,26 +363,10 @@ impl Survey<'_> {
         Ok(())
     }
 
-    async fn other_stores(&mut self) -> Result<(), S3Error> {
-        let (Selection { objects, route: Route { bucket, group }, key }, own) = (self.selection, self.bucket);
-        let feed = objects.metadata.ask(group, GetFeed { bucket }).await?.flatten();
-        for reader in feed.into_iter().flat_map(|feed| feed.readers) {
-            if let Some(mirror) = reader.name.strip_prefix(READER_PREFIX) {
-                self.add(HolderKind::Mirror, Some(mirror.to_owned()), (0, 0), None);
-            }
-        }
-        for configuration in own.replication.iter().map(|replication| &replication.configuration) {
-            let target = configuration.role.rsplit(':').next().unwrap_or_default();
-            for rule in &configuration.rules {
-                if key.starts_with(rule.prefix()) || covers(key, rule.prefix()) {
-                    self.add(
-                        HolderKind::Replication,
-                        Some(format!("{target}/{}", rule.destination)),
-                        (0, 0),
-                        None,
-                    );
-                }
-            }
+    async fn outside(&mut self) -> Result<(), S3Error> {
+        let Selection { objects, route: Route { group, .. }, key } = self.selection;
+        for (kind, name) in other_stores(objects, self.bucket, key).await? {
+            self.add(kind, Some(name), (0, 0), None);
         }
         if objects.metadata.ask(group, GetGarbageSpan { now: objects.now() }).await?.first_held.is_some() {
             self.add(HolderKind::Backup, None, (0, 0), None);

@@ -35,6 +35,8 @@ const MIRROR_ATTEMPTS: u32 = 30;
 
 /// The parameter that says how many backups had begun before the job.
 const BACKUPS: &str = "_backups";
+/// The parameter that says how many mirrors and replication targets the key had then. Detaching one takes nothing out of it.
+const STORES: &str = "_stores";
 
 pub(super) struct Erase;
 
@@ -67,11 +69,16 @@ struct Pass {
     began_micros: u64,
     is_last: bool,
     /// Whether anything outlasted the removals. A backup can save that until it goes, however late.
-    #[serde(default)]
+    #[serde(default = "assume_holders")]
     had_holders: bool,
     met_backup: bool,
     /// How many versions and uploads were left before the last pass. The bytes of one that has gone since may have escaped.
     left: u64,
+}
+
+/// A pass that did not record this may have had some.
+fn assume_holders() -> bool {
+    true
 }
 
 /// Admits an operator who may also delete under the key.
@@ -118,6 +125,10 @@ impl Kind for Erase {
                 ("prefix", key.to_owned()),
                 ("sequence", summary.sequence.0.to_string()),
                 (BACKUPS, jobs.objects.count_backups().await?.to_string()),
+                (
+                    STORES,
+                    holders::other_stores(&jobs.objects, allowed.bucket()?, key).await?.len().to_string(),
+                ),
             ];
             if summary.mfa_delete == Some(MfaDelete::Enabled) {
                 let purpose = format!("erase {bucket} {} {key}", summary.sequence.0);
@@ -270,6 +281,12 @@ impl Erasing<'_> {
                     let remedy = "Its bytes may be left. Erase again, with --deleted.";
                     self.failures.push(("a holder that has gone meanwhile".to_owned(), remedy.to_owned()));
                 }
+                let stores =
+                    holders::other_stores(objects, self.allowed.bucket()?, self.selection.key).await?;
+                if stores.len() < self.job.parameter(STORES).parse().unwrap_or(0) {
+                    let name = "a mirror or replication target that was detached meanwhile";
+                    self.failures.push((name.to_owned(), "Have the key erased in that store.".to_owned()));
+                }
                 if pass.met_backup || (pass.had_holders && self.has_met_backup().await?) {
                     let remedy = "It may have the data. Forget it, and prune its repository.";
                     self.failures.push(("a backup that ran meanwhile".to_owned(), remedy.to_owned()));
@@ -353,6 +370,6 @@ mod tests {
     fn a_pass_that_was_stored_with_fewer_fields_is_read() {
         let cursor = r#"{"Files":{"began_micros":7,"is_last":true,"met_backup":true,"left":2}}"#;
         let stage = serde_json::from_str(cursor).unwrap();
-        assert!(matches!(stage, Stage::Files(Pass { began_micros: 7, is_last: true, left: 2, .. })));
+        assert!(matches!(stage, Stage::Files(Pass { had_holders: true, is_last: true, left: 2, .. })));
     }
 }
