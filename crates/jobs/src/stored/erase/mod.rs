@@ -277,13 +277,13 @@ impl Erasing<'_> {
                 Stage::Garbage(Pass { is_last: true, left, ..pass })
             }
             Stage::Verdict(pass) => {
-                if count_left(&self.report(is_outstanding).await?) < pass.left {
+                let holders = self.report(is_outstanding).await?;
+                if count_left(&holders) < pass.left {
                     let remedy = "Its bytes may be left. Erase again, with --deleted.";
                     self.failures.push(("a holder that has gone meanwhile".to_owned(), remedy.to_owned()));
                 }
-                let stores =
-                    holders::other_stores(objects, self.allowed.bucket()?, self.selection.key).await?;
-                if stores.len() < self.job.parameter(STORES).parse().unwrap_or(0) {
+                let is_store = |it: &&Holder| matches!(it.kind, HolderKind::Mirror | HolderKind::Replication);
+                if holders.iter().filter(is_store).count() < self.job.parameter(STORES).parse().unwrap_or(0) {
                     let name = "a mirror or replication target that was detached meanwhile";
                     self.failures.push((name.to_owned(), "Have the key erased in that store.".to_owned()));
                 }
