@@ -31,7 +31,7 @@ pub(crate) const BACKGROUND: [&str; 4] =
     ["compilation of tests, and clippy", "simulation", "tests of pure crates", "documentation"];
 
 /// The packages whose tests only compute.
-const PURE: [&str; 11] = [
+const PURE: [&str; 12] = [
     "esker-access",
     "esker-checker",
     "esker-durability",
@@ -42,6 +42,7 @@ const PURE: [&str; 11] = [
     "esker-s3",
     "esker-seal",
     "esker-sim",
+    "esker-thin",
     "esker-types",
 ];
 

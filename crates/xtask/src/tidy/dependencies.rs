@@ -3,7 +3,7 @@
 use super::{Finding, Repo, dependencies_of, packages};
 
 /// Crates without async, clock, randomness, serialisation or transport.
-const PURE: [&str; 9] = [
+const PURE: [&str; 10] = [
     "esker-types",
     "esker-s3",
     "esker-access",
@@ -13,6 +13,7 @@ const PURE: [&str; 9] = [
     "esker-seal",
     "esker-erasure",
     "esker-md5",
+    "esker-thin",
 ];
 
 /// What some of them may use all the same: policies are JSON documents, and so are the rows of identities.
@@ -48,7 +49,7 @@ const IMPURE: [&str; 20] = [
 ];
 
 /// Crates of others that stay behind one or two of ours.
-const CONFINED: [(&str, &[&str]); 15] = [
+const CONFINED: [(&str, &[&str]); 16] = [
     ("rustls", &["esker-tls"]),
     ("tokio-rustls", &["esker-tls", "esker-dev-features"]),
     ("amqprs", &["esker-sinks"]),
@@ -64,6 +65,7 @@ const CONFINED: [(&str, &[&str]); 15] = [
     ("prost", &["esker-rpc", "esker-metadata"]),
     ("fjall", &["esker-kv"]),
     ("sled", &["esker-kv"]),
+    ("zstd-safe", &["esker-thin"]),
     // The fuzz targets read what was written with a reader of their own.
     ("quick-xml", &["esker-s3", "esker-fuzz"]),
 ];

@@ -2,7 +2,7 @@
 
 use super::{Finding, Repo};
 
-const PURE: [&str; 8] = [
+const PURE: [&str; 9] = [
     "crates/types/src/",
     "crates/s3/src/",
     "crates/access/src/",
@@ -11,6 +11,7 @@ const PURE: [&str; 8] = [
     "crates/durability/src/",
     "crates/erasure/src/",
     "crates/md5/src/",
+    "crates/thin/src/",
 ];
 
 /// Findings: `async fn`, `async` blocks and `.await` in a pure crate, comments apart.
