@@ -63,6 +63,7 @@ targets!(
     wal_segments,
     storage_segments,
     shards,
+    thin_frames,
     index_records,
     index_commands,
 );

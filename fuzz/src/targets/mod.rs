@@ -27,6 +27,7 @@ pub mod short_texts;
 pub mod sqs_calls;
 pub mod storage_segments;
 pub mod store_replies;
+pub mod thin_frames;
 pub mod wal_segments;
 pub mod web_tokens;
 pub mod websites;
