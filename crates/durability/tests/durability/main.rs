@@ -10,3 +10,4 @@ mod room;
 mod session;
 mod stripe_placement;
 mod stripes;
+mod thin;
