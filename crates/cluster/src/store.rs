@@ -16,8 +16,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use esker_index::records::StripeRecord;
 use esker_rpc::{
-    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, PutHint, StorageError, StoredBlob,
-    StripeCondition, Unconfirmed,
+    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, PutHint, Redundancy, StorageError,
+    StoredBlob, StripeCondition, Unconfirmed,
 };
 use esker_types::{BlobId, ByteRange};
 use std::sync::Arc;
@@ -40,6 +40,8 @@ pub struct ReplicatedStore {
     views: ViewHandle,
     rows: StripeRows,
     writer: Writer,
+    /// Gives up no replica that still makes progress.
+    patient_writer: Writer,
     arrival: Arrival,
     replay_limits: ReplayLimits,
     reader: Reader,
@@ -62,12 +64,18 @@ impl ReplicatedStore {
             each_max: options.write.kept_bytes_max,
             all: Arc::new(Semaphore::new(options.write.kept_bytes_total)),
         };
+        let stall = options.write.stall;
         let rows = StripeRows::new(proposer.clone());
         let cache = RowCache::new(rows.clone());
         ReplicatedStore {
             verifier: Verifier { views: views.clone(), nodes: Arc::clone(&nodes), rows: rows.clone() },
             replay_limits,
             arrival: Arrival::new(proposer, views.clone(), Arc::clone(&nodes), options.write),
+            patient_writer: Writer {
+                options: WriteOptions { late_after: stall, spare_stall: stall, ..options.write },
+                nodes: Arc::clone(&nodes),
+                lingering: Arc::clone(&lingering),
+            },
             writer: Writer { options: options.write, nodes: Arc::clone(&nodes), lingering },
             reader: Reader::new(views.clone(), Arc::clone(&nodes), cache.clone(), damage, options.read),
             recoverer: Recoverer::new(views.clone(), Arc::clone(&nodes), cache, options.read.stall),
@@ -92,6 +100,7 @@ impl ReplicatedStore {
     /// Stores a blob on its write quorum.
     async fn replicate(
         &self,
+        writer: &Writer,
         mut view: Arc<ClusterView>,
         blob: BlobId,
         body: BlobBody,
@@ -99,7 +108,7 @@ impl ReplicatedStore {
         let mut body = ReplayBody::new(body, self.replay_limits.clone());
         let mut attempts = 1;
         loop {
-            match self.writer.write(&view, blob, &mut body).await {
+            match writer.write(&view, blob, &mut body).await {
                 Ok(stored) => {
                     metrics::counter!(REPLICAS_LATE_TOTAL).increment(stored.late.len() as u64);
                     return Ok(stored);
@@ -127,8 +136,9 @@ impl ReplicatedStore {
 impl BlobStore for ReplicatedStore {
     async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
         let view = self.views.placed().await.map_err(no_view)?;
+        let writer = if hint.awaits_all { &self.patient_writer } else { &self.writer };
         let Some(code) = self.arrival.code_for(&view, blob, &hint) else {
-            return self.replicate(view, blob, body).await;
+            return self.replicate(writer, view, blob, body).await;
         };
         // In a box, so that it does not enlarge the puts of small blobs.
         match Box::pin(self.arrival.write(blob, code, hint, body)).await? {
@@ -137,13 +147,19 @@ impl BlobStore for ReplicatedStore {
             }
             Form::Replicas(body, reason) => {
                 let view = self.views.placed().await.map_err(no_view)?;
-                let stored = self.replicate(view, blob, body).await?;
+                let stored = self.replicate(writer, view, blob, body).await?;
                 if let Some(reason) = reason {
                     reason.count(stored.length);
                 }
                 Ok(stored)
             }
         }
+    }
+
+    async fn redundancy(&self) -> Result<Redundancy, StorageError> {
+        let view = self.views.placed().await.map_err(no_view)?;
+        let replicas = view.placements().first().map_or(1, |state| state.replicas.len() as u64);
+        Ok(Redundancy { replicas, code: view.code() })
     }
 
     async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {

@@ -3,15 +3,15 @@
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
     BucketPhase, BucketRecord, DataRecord, DeliveryRecord, DeliveryState, ForkRecord, GarbageItem,
-    GarbageRecord, GroupEntry, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord,
-    MirrorRecord, PartPage, PartRecord, Record, ScheduleRecord, SnapshotRecord,
+    GarbageRecord, GroupEntry, GroupRecord, JobRecord, LossRecord, ManifestRecord, MirrorRecord, PartPage,
+    PartRecord, Record, ScheduleRecord, SnapshotRecord,
 };
 use crate::rows::RowsError;
 use crate::store::data::decode_entry;
 use crate::store::scan::{field, malformed};
 use crate::store::version_in;
 use bytes::Bytes;
-use esker_types::{BucketName, DataId, FormatLevel, ManifestId, Sequence, UploadId, VersionId};
+use esker_types::{BucketName, DataId, Extent, FormatLevel, ManifestId, Sequence, UploadId, VersionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A row's value as another cluster should have it. None for rows that only mean something to this cluster.
@@ -162,7 +162,10 @@ impl LossFinder {
     /// Takes the next row.
     pub fn add(&mut self, key: &[u8], value: &Bytes) -> Result<Option<Loss>, RowsError> {
         let kind = RowKind::of(key)?;
-        let used = data_of(kind, key, value)?;
+        let used = match kind.keeps() {
+            Keeps::Extents => decode::<ManifestRecord>(key, value)?.needed_extents().map(stored).collect(),
+            _ => data_of(kind, key, value)?,
+        };
         let lacks_data = used.iter().any(|(data, _)| self.gone.contains(data));
         let is_accepted = !used.iter().any(|(data, _)| self.new.contains(data));
         self.is_past_losses = key.first() > keys::LOSSES.first();
@@ -216,18 +219,17 @@ impl LossFinder {
 /// The data that a row refers to, with stored lengths.
 fn data_of(kind: RowKind, key: &[u8], value: &Bytes) -> Result<Vec<(DataId, u64)>, RowsError> {
     Ok(match kind.keeps() {
-        Keeps::Extents => match decode::<ManifestRecord>(key, value)?.body {
-            ManifestBody::Inline(_) => Vec::new(),
-            ManifestBody::Extents(extents) => {
-                extents.iter().map(|extent| (extent.data, extent.length)).collect()
-            }
-        },
+        Keeps::Extents => decode::<ManifestRecord>(key, value)?.extents().iter().map(stored).collect(),
         Keeps::Parts => {
             let page: PartPage = decode(key, value)?;
             page.parts.iter().filter_map(PartRecord::stored).collect()
         }
         Keeps::Manifest | Keeps::Upload | Keeps::Nothing => Vec::new(),
     })
+}
+
+fn stored(extent: &Extent) -> (DataId, u64) {
+    (extent.data, extent.length)
 }
 
 fn decode<T: Record>(key: &[u8], value: &Bytes) -> Result<T, RowsError> {

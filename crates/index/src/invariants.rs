@@ -14,13 +14,14 @@ mod past;
 mod snapshots;
 mod stripes;
 mod targets;
+mod thin;
 mod undo;
 mod usage;
 
 use self::cluster::Cluster;
 use crate::keys::{self, RowKind};
 use crate::records::{
-    AclRecord, BucketPhase, BucketRecord, DataRecord, GarbageItem, GroupRecord, ManifestBody, ManifestRecord,
+    AclRecord, Base, BucketPhase, BucketRecord, DataRecord, GarbageItem, GroupRecord, ManifestRecord,
     PartPage, Record, SettingRecord, TagsRecord, VersionRecord,
 };
 use crate::rows::{ReadRows, RowsError};
@@ -62,6 +63,7 @@ pub fn check(rows: &dyn ReadRows) -> Result<(), String> {
     let lost_manifests = losses::check(&state, rows)?;
     manifests_are_counted(&state, rows, &lost_manifests)?;
     data_is_held_exactly_once(&state, rows, &lost_manifests)?;
+    thin::check(&state, rows)?;
     stripes::check(&state, rows)?;
     identities::check(rows)?;
     jobs::check(rows)?;
@@ -124,6 +126,21 @@ impl State {
     fn stored_versions(&self) -> impl Iterator<Item = &VersionRecord> {
         let present = self.versions.values().flat_map(BTreeMap::values).flat_map(BTreeMap::values);
         present.chain(self.kept.iter().map(|(_, version)| version))
+    }
+
+    /// The manifests that garbage entries list.
+    fn garbage_manifests(&self) -> BTreeSet<ManifestId> {
+        let manifest = |entry: &crate::records::GarbageRecord| match entry.item {
+            GarbageItem::Manifest(manifest) => Some(manifest),
+            GarbageItem::Data(_) => None,
+        };
+        self.garbage.values().filter_map(manifest).collect()
+    }
+
+    /// The base of each delta that is not garbage.
+    fn live_bases(&self) -> impl Iterator<Item = &Base> {
+        let garbage = self.garbage_manifests();
+        self.manifests.iter().filter(move |(id, _)| !garbage.contains(id)).filter_map(|(_, it)| it.base())
     }
 
     fn take(&mut self, row: &[u8], value: Bytes) -> Result<(), RowsError> {
@@ -197,7 +214,7 @@ impl State {
             RowKind::UndoJob | RowKind::UndoJournal | RowKind::RunningUndo => {}
             RowKind::Upload | RowKind::EnvelopeCount | RowKind::Usage | RowKind::AccountUsage => {}
             RowKind::Stripe | RowKind::NodeShards | RowKind::CodeStripes => {}
-            RowKind::Staged | RowKind::Erasure => {}
+            RowKind::Staged | RowKind::Erasure | RowKind::Deltas | RowKind::Thinning => {}
             RowKind::Origin | RowKind::ImportedId | RowKind::ImportedHour => {}
             RowKind::Feed | RowKind::Change | RowKind::Reader => {}
             RowKind::Target | RowKind::Message | RowKind::Visibility | RowKind::DroppedQueue => {}
@@ -333,7 +350,7 @@ fn acls_are_noted(state: &State) -> Result<(), String> {
     })
 }
 
-/// Versions point to no missing manifest except the lost ones, and to each of those; a manifest's count is the number of versions that use it; one that no
+/// Versions point to no missing manifest except the lost ones, and to each of those; a manifest's count is the number of versions and deltas that use it; one that no
 /// version uses is garbage, and garbage is used by none.
 fn manifests_are_counted(
     state: &State,
@@ -341,17 +358,11 @@ fn manifests_are_counted(
     lost: &BTreeSet<ManifestId>,
 ) -> Result<(), String> {
     let mut used: BTreeMap<ManifestId, u64> = BTreeMap::new();
-    for manifest in state.stored_versions().filter_map(|version| version.object()?.manifest) {
+    let of_versions = state.stored_versions().filter_map(|version| version.object()?.manifest);
+    for manifest in of_versions.chain(state.live_bases().map(|base| base.manifest)) {
         *used.entry(manifest).or_default() += 1;
     }
-    let garbage: BTreeSet<ManifestId> = state
-        .garbage
-        .values()
-        .filter_map(|entry| match entry.item {
-            GarbageItem::Manifest(manifest) => Some(manifest),
-            GarbageItem::Data(_) => None,
-        })
-        .collect();
+    let garbage = state.garbage_manifests();
     for (manifest, uses) in &used {
         let is_known = state.manifests.contains_key(manifest) || lost.contains(manifest);
         ensure(is_known, || format!("manifest {manifest} is missing"))?;
@@ -370,23 +381,14 @@ fn data_is_held_exactly_once(
     rows: &dyn ReadRows,
     lost_manifests: &BTreeSet<ManifestId>,
 ) -> Result<(), String> {
-    let garbage_manifests: BTreeSet<ManifestId> = state
-        .garbage
-        .values()
-        .filter_map(|entry| match entry.item {
-            GarbageItem::Manifest(manifest) => Some(manifest),
-            GarbageItem::Data(_) => None,
-        })
-        .collect();
+    let garbage_manifests = state.garbage_manifests();
     let mut named: Vec<DataId> = state.part_data.clone();
     // The data of a single upload stays held while versions name its lost manifest.
     let of_lost = lost_manifests.iter().map(|manifest| DataId::from_bytes(*manifest.as_bytes()));
     named.extend(of_lost.filter(|data| state.data.get(data) == Some(&DataRecord::Held)));
     for (id, manifest) in &state.manifests {
-        if let ManifestBody::Extents(extents) = &manifest.body
-            && !garbage_manifests.contains(id)
-        {
-            named.extend(extents.iter().map(|extent| extent.data));
+        if !garbage_manifests.contains(id) {
+            named.extend(manifest.extents().iter().map(|extent| extent.data));
         }
     }
     for (number, entry) in &state.garbage {

@@ -17,6 +17,7 @@ mod mirrors;
 mod past;
 mod snapshots;
 mod targets;
+mod thin;
 mod undo;
 
 pub use batch::*;
@@ -34,6 +35,7 @@ pub use mirrors::*;
 pub use past::*;
 pub use snapshots::*;
 pub use targets::*;
+pub use thin::*;
 pub use undo::*;
 
 use crate::records::SettingKind;

@@ -38,7 +38,7 @@ pub mod queues;
 mod read;
 pub mod refusal;
 pub mod replication;
-mod rewrite;
+pub mod rewrite;
 pub mod route;
 pub mod subscription;
 pub mod targets;
@@ -52,3 +52,4 @@ pub mod write;
 
 pub use handle::{Components, Objects, Settings};
 pub use telemetry::METRICS;
+pub use verify::VerifiedBases;

@@ -85,7 +85,8 @@ impl Objects {
         let Destination { bucket, route, inline_bytes_max, key } = to;
         let (sealer, salt) = key.map(|key| key.stream(&*self.random)).unzip();
         body.seal_with(sealer);
-        let stored = store(&self.data, StoreTarget { group: route.group, inline_bytes_max }, body).await?;
+        let target = StoreTarget { group: route.group, inline_bytes_max, awaits_all: false };
+        let stored = store(&self.data, target, body).await?;
         let further = body.take_further();
         let summary = body.summary()?;
         let content = Content {

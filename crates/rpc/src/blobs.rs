@@ -4,7 +4,7 @@ use crate::storage::{BlobBody, BlobInfo, BlobReader, StorageError};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_index::records::StripeRecord;
-use esker_types::{BlobId, ByteRange, NodeId, Timestamp};
+use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Code, NodeId, Timestamp};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,6 +18,28 @@ pub struct PutHint {
     pub length: Option<u64>,
     /// Shared by all blobs of its upload.
     pub patience: Patience,
+    /// Whether slow replicas are worth waiting for, because no client waits and none may be late (thin 4).
+    pub awaits_all: bool,
+}
+
+/// How new blobs are protected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Redundancy {
+    /// How many replicas a blob has unless it is coded.
+    pub replicas: u64,
+    /// The code of those that are long enough.
+    pub code: Option<Code>,
+}
+
+impl Redundancy {
+    /// How many bytes the disks of all nodes take for data of this length.
+    pub fn footprint(self, length: u64) -> u64 {
+        let of_blob = |length: u64| match self.code.and_then(|code| code.for_length(length)) {
+            Some(code) => length * code.width() as u64 / code.data() as u64,
+            None => length * self.replicas,
+        };
+        length / CHUNK_BYTES * of_blob(CHUNK_BYTES) + of_blob(length % CHUNK_BYTES)
+    }
 }
 
 /// Whether an upload still waits for memory to code its blobs in. It waits in vain only once (erasure 33).
@@ -87,11 +109,16 @@ pub struct Unconfirmed {
 /// The blobs of a cluster, wherever their replicas are.
 #[async_trait]
 pub trait BlobStore: Send + Sync + 'static {
-    /// Stores a blob of at most [`CHUNK_BYTES`](esker_types::CHUNK_BYTES) on its write quorum, or as a stripe. If this
+    /// Stores a blob of at most [`CHUNK_BYTES`] on its write quorum, or as a stripe. If this
     /// fails, or the future is dropped, replicas may have the blob: its data must be discarded. The store itself discards
     /// shards that it does not return. Memory stays bounded: bytes are taken from `body` only as fast as the replicas
     /// accept them, or into a pool of fixed size.
     async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError>;
+
+    /// How blobs that are stored now are protected.
+    async fn redundancy(&self) -> Result<Redundancy, StorageError> {
+        Ok(Redundancy { replicas: 1, code: None })
+    }
 
     /// Reads back all shards of a stripe that [`put`](Self::put) returned, and fails unless each is intact (erasure 39).
     async fn confirm(&self, _blob: BlobId, _stripe: &StripeRecord) -> Result<(), StorageError> {

@@ -24,7 +24,7 @@ pub use admin::{
     ErasureChange, ErasureRequest, LossStep, RootKeysRequest, SettingsChange, ShredTicket,
 };
 pub use blobs::{
-    BlobCheck, BlobStore, Patience, PutHint, StoredBlob, StripeCondition, UNREADABLE_BLOBS_TOTAL,
+    BlobCheck, BlobStore, Patience, PutHint, Redundancy, StoredBlob, StripeCondition, UNREADABLE_BLOBS_TOTAL,
     Unconfirmed, WrittenStripe,
 };
 pub use control::{Control, Formation, Hello, IdentityKeyBytes, JoinStage, Levels};

@@ -4,7 +4,7 @@
 //! client's key it holds for one object alone. So whoever can write rows can't exchange envelopes between objects.
 
 use super::derive;
-use crate::{CipherKey, EncryptionMode, Envelope};
+use crate::{CipherKey, EncryptionMode, Envelope, Salt};
 use esker_types::{BucketId, ObjectKey};
 use ring::aead::{Aad, LessSafeKey, Nonce};
 use zeroize::Zeroizing;
@@ -32,15 +32,7 @@ pub fn seal_envelope(
     place: Place<'_>,
     envelope: Envelope,
 ) -> Envelope {
-    let mut sealed_key = [0; Envelope::SEALED_KEY_BYTES];
-    let (key, tag) = sealed_key.split_at_mut(CipherKey::BYTES);
-    key.copy_from_slice(data_key.expose());
-    let sealed = sealing_key(master, &envelope).seal_in_place_separate_tag(
-        nonce(),
-        Aad::from(label(&envelope, place)),
-        key,
-    );
-    tag.copy_from_slice(sealed.expect("a key is no longer than AES-GCM can seal").as_ref());
+    let sealed_key = seal_key(data_key, &sealing_key(master, &envelope), &label(&envelope, place));
     Envelope { sealed_key, ..envelope }
 }
 
@@ -53,9 +45,39 @@ pub fn open_envelope(
     master: &CipherKey,
     place: Place<'_>,
 ) -> Result<CipherKey, WrongKey> {
-    let mut sealed = Zeroizing::new(envelope.sealed_key);
-    let label = Aad::from(label(envelope, place));
-    let opened = sealing_key(master, envelope).open_in_place(nonce(), label, &mut sealed[..]);
+    open_key(&envelope.sealed_key, &sealing_key(master, envelope), &label(envelope, place))
+}
+
+/// A data key and its tag.
+pub type SealedKey = [u8; Envelope::SEALED_KEY_BYTES];
+
+const BASE_KEY: &[u8] = b"esker/1/seal/base";
+
+/// Seals the data key of a delta's base with the delta's `own` (thin 12). `salt` is that of the delta's stream.
+pub fn seal_base_key(base: &CipherKey, own: &CipherKey, salt: &Salt) -> SealedKey {
+    seal_key(base, &derive(own.expose(), &salt.0, BASE_KEY), &[])
+}
+
+/// The reverse of [`seal_base_key`].
+///
+/// # Errors
+/// It was sealed for another delta, or has been changed.
+pub fn open_base_key(sealed: &SealedKey, own: &CipherKey, salt: &Salt) -> Result<CipherKey, WrongKey> {
+    open_key(sealed, &derive(own.expose(), &salt.0, BASE_KEY), &[])
+}
+
+fn seal_key(data_key: &CipherKey, sealing: &LessSafeKey, label: &[u8]) -> SealedKey {
+    let mut sealed_key = [0; Envelope::SEALED_KEY_BYTES];
+    let (key, tag) = sealed_key.split_at_mut(CipherKey::BYTES);
+    key.copy_from_slice(data_key.expose());
+    let sealed = sealing.seal_in_place_separate_tag(nonce(), Aad::from(label), key);
+    tag.copy_from_slice(sealed.expect("a key is no longer than AES-GCM can seal").as_ref());
+    sealed_key
+}
+
+fn open_key(sealed: &SealedKey, sealing: &LessSafeKey, label: &[u8]) -> Result<CipherKey, WrongKey> {
+    let mut sealed = Zeroizing::new(*sealed);
+    let opened = sealing.open_in_place(nonce(), Aad::from(label), &mut sealed[..]);
     opened.ok().and_then(|opened| CipherKey::from_slice(opened)).ok_or(WrongKey)
 }
 

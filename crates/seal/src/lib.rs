@@ -17,7 +17,7 @@ mod key_ring;
 mod stream;
 mod values;
 
-pub use envelope::{Place, WrongKey, open_envelope, seal_envelope};
+pub use envelope::{Place, SealedKey, WrongKey, open_base_key, open_envelope, seal_base_key, seal_envelope};
 pub use key_ring::{InvalidKeyRing, KeyRing};
 pub use stream::{Damaged, Opener, Sealer, StreamKey, stored_range};
 pub use values::{

@@ -55,6 +55,12 @@ pub struct Salt(pub [u8; Salt::BYTES]);
 impl Salt {
     /// Its length.
     pub const BYTES: usize = 32;
+
+    /// The salt of the whole form of a thin stream that has this one (thin 18). It is as unique as a second random one.
+    #[must_use]
+    pub fn of_whole_form(self) -> Salt {
+        Salt(self.0.map(|byte| !byte))
+    }
 }
 
 /// Which data an envelope is of: random bytes that the data's manifest has, too. Zeros for an object without bytes.

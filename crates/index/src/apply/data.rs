@@ -5,7 +5,7 @@
 //! reclaimed. So data can't be committed twice, nor after it was given up or condemned. Only the row of staged data
 //! changes in between: to held, by the upload's last command or by giving it up.
 
-use super::{Applied, Context, encryption, losses, refuse, stripes};
+use super::{Applied, Context, encryption, losses, refuse, stripes, thin};
 use crate::command::{Command, CommandBody, ReclaimStep};
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
@@ -13,7 +13,7 @@ use crate::records::{DataRecord, GarbageItem, GarbageRecord, ManifestBody, Manif
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::data::{bytes_of, entry_data, references};
 use crate::store::{load, manifest_of};
-use esker_types::{DataId, FormatLevel, ManifestId};
+use esker_types::{BucketId, DataId, FormatLevel, ManifestId};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
@@ -30,7 +30,17 @@ fn set_references(rows: &mut dyn Rows, manifest: ManifestId, count: u64) {
     }
 }
 
-/// One more version uses the manifest.
+/// A new version in the bucket `to` uses a manifest that a version in `from` has.
+pub(super) fn share(
+    context: &mut Context<'_>,
+    manifest: ManifestId,
+    (from, to): (BucketId, BucketId),
+) -> Result<(), RowsError> {
+    thin::note_arrival(context, manifest, (from, to))?;
+    retain(context, manifest)
+}
+
+/// One more version or delta uses the manifest, which must be live.
 pub(super) fn retain(context: &mut Context<'_>, manifest: ManifestId) -> Result<(), RowsError> {
     let count = references(context.rows, manifest)?;
     set_references(context.rows, manifest, count + 1);
@@ -43,7 +53,7 @@ pub(super) fn release_version(context: &mut Context<'_>, version: &VersionRecord
     version.object().and_then(|object| object.manifest).map_or(Ok(()), |manifest| release(context, manifest))
 }
 
-/// One version less uses the manifest; without any, its data is garbage.
+/// One version or delta less uses the manifest; without any, its data is garbage, and it gives up its base (thin 11).
 pub(super) fn release(context: &mut Context<'_>, manifest: ManifestId) -> Result<(), RowsError> {
     let count = references(context.rows, manifest)?;
     if count > 1 {
@@ -60,7 +70,7 @@ pub(super) fn release(context: &mut Context<'_>, manifest: ManifestId) -> Result
         }
         return losses::forget(context.rows, data).map(drop);
     };
-    match record.body {
+    match &record.body {
         // No node has to be asked to delete what is in this row, and a reader got it with its answer.
         ManifestBody::Inline(_) => context.rows.delete(keys::manifest(manifest)),
         ManifestBody::Extents(extents) => {
@@ -68,7 +78,9 @@ pub(super) fn release(context: &mut Context<'_>, manifest: ManifestId) -> Result
             add_entry(context, GarbageItem::Manifest(manifest), bytes);
         }
     }
-    Ok(())
+    let Some(base) = record.base() else { return Ok(()) };
+    thin::count_deltas(context, base.manifest, -1)?;
+    release(context, base.manifest)
 }
 
 fn add_entry(context: &mut Context<'_>, item: GarbageItem, bytes: u64) {

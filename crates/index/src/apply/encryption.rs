@@ -67,7 +67,7 @@ pub(crate) fn rewrap(context: &mut Context<'_>, command: &Rewrap) -> Applied {
 }
 
 /// A version that is present or kept, unless it belongs to a deleted bucket that has yet to be purged.
-fn find(
+pub(super) fn find(
     context: &Context<'_>,
     Target { bucket, key }: &Target,
     sequence: Sequence,
@@ -78,8 +78,8 @@ fn find(
     Ok(stored(context.rows, *bucket, key, sequence)?.map(|stored| stored.record))
 }
 
-/// Saves a version that has a new envelope.
-fn save(
+/// Saves a version that has a new envelope or manifest, which clients don't see.
+pub(super) fn save(
     context: &mut Context<'_>,
     Target { bucket: id, key }: &Target,
     sequence: Sequence,

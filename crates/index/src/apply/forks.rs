@@ -112,7 +112,7 @@ fn share_one(
         refuse!(Refusal::AccountQuotaExceeded);
     }
     if let Some(manifest) = object.manifest {
-        data::retain(context, manifest)?;
+        data::share(context, manifest, (source, command.bucket))?;
     }
     let tags = if *has_tags { tags } else { Vec::new() };
     let attachments = Attachments { tags, ..Attachments::by(command.author.clone()) };

@@ -40,6 +40,7 @@ pub(crate) mod snapshots;
 pub(crate) mod staging;
 pub(crate) mod stripes;
 pub(crate) mod targets;
+pub(crate) mod thin;
 pub(crate) mod undo;
 pub(crate) mod undo_jobs;
 pub(crate) mod uploads;

@@ -98,7 +98,7 @@ pub(crate) fn put(context: &mut Context<'_>, command: &PutObject) -> Applied {
                 (ManifestBody::Extents(Vec::new()), encryption.map(|it| it.of_data(Vec::new())));
             (
                 context.group.inline_manifest(context.command.request),
-                ManifestRecord { body, parts: Vec::new(), encryption },
+                ManifestRecord { encryption, ..ManifestRecord::plain(body) },
             )
         });
         record.parts.clone_from(parts);
@@ -137,7 +137,7 @@ pub(super) fn new_manifest(
         }
     };
     let encryption = encryption.map(|encryption| encryption.of_data(encryption.salt.into_iter().collect()));
-    Ok(Ok(Some((id, ManifestRecord { body, parts: Vec::new(), encryption }))))
+    Ok(Ok(Some((id, ManifestRecord { encryption, ..ManifestRecord::plain(body) }))))
 }
 
 pub(crate) fn copy(context: &mut Context<'_>, command: &CopyObject) -> Applied {
@@ -188,7 +188,7 @@ pub(crate) fn copy(context: &mut Context<'_>, command: &CopyObject) -> Applied {
     }
     // Before the version is added: adding may remove the very version that is copied, and must not take its data.
     if let Some(manifest) = object.manifest {
-        data::retain(context, manifest)?;
+        data::share(context, manifest, (source.bucket, target.bucket))?;
     }
     let source_id = (source_bucket.versioning != VersioningState::Unversioned).then_some(found.id);
     let inherited = object.headers.iter().filter(|(name, _)| name != esker_types::WEBSITE_REDIRECT);

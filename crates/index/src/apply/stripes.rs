@@ -7,9 +7,7 @@ use super::{Applied, Context, data, done, refuse};
 use crate::command::{BanShards, CommandBody, DropStripes, ReclaimStep, SetStripes, StripeChange};
 use crate::keys::{self, RowKind};
 use crate::outcome::{Done, Refusal};
-use crate::records::{
-    DataRecord, ManifestBody, ManifestRecord, NodeRecord, ShardBan, ShardRef, StripeRecord, Tally,
-};
+use crate::records::{DataRecord, ManifestRecord, NodeRecord, ShardBan, ShardRef, StripeRecord, Tally};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{erasure, load, rows_under, stripes_from};
 use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeId, NodeRole};
@@ -77,10 +75,11 @@ fn can_replace(seen: &StripeRecord, new: &StripeRecord) -> bool {
 /// The length of a single upload. No row leads from a part's data id to its length.
 fn known_length(rows: &dyn ReadRows, data: DataId) -> Result<Option<u64>, RowsError> {
     let manifest: Option<ManifestRecord> = load(rows, &keys::manifest(data.manifest()))?;
-    let Some(ManifestBody::Extents(extents)) = manifest.map(|manifest| manifest.body) else {
-        return Ok(None);
-    };
-    Ok(extents.iter().find(|extent| extent.data == data).map(|extent| extent.length))
+    Ok(manifest
+        .iter()
+        .flat_map(ManifestRecord::extents)
+        .find(|extent| extent.data == data)
+        .map(|extent| extent.length))
 }
 
 /// New shards need unused ids, and nodes that store data and have not left (erasure 38). A further group knows only of bans.

@@ -75,7 +75,7 @@ fn new_body(
     };
     let Some(object) = record.object().cloned() else { refuse!(UndoEffect::Gone) };
     if let Some(manifest) = object.manifest {
-        data::retain(context, manifest)?;
+        data::share(context, manifest, (target.bucket, target.bucket))?;
     }
     Ok(Ok((VersionBody::Object(ObjectRecord { tags: 0, ..object }), tags)))
 }

@@ -284,6 +284,7 @@ fn manifest_of(parts: &[PartRecord], algorithm: Option<ChecksumAlgorithm>) -> Ma
     let summary =
         |part: &PartRecord| PartSummary { number: part.number, size: part.size, checksum: checksum(part) };
     ManifestRecord {
+        rewritten: None,
         body: ManifestBody::Extents(parts.iter().filter_map(extent).collect()),
         parts: parts.iter().map(summary).collect(),
         encryption: None,

@@ -27,6 +27,7 @@ mod removal;
 mod snapshots;
 mod stripes;
 mod targets;
+mod thin;
 mod undo;
 mod undo_jobs;
 mod uploads;
@@ -78,6 +79,7 @@ pub use stripes::{
     DiscardStaged, DropStripes, ErasureCommand, NewStripes, SetStripes, StageStripes, StripeChange,
 };
 pub use targets::{ChangeQueue, ChangeTarget, QueueChange, SweepQueues, TargetChange, TargetCommand};
+pub use thin::{ChangeThinning, NewBase, NewForm, RewriteVersions, ThinCommand, ThinningChange};
 pub use undo::{UndoKeys, UndoneKey};
 pub use undo_jobs::{PutHistory, SetUndoState, StartUndo, UndoBatch, UndoCommand};
 pub use uploads::{AbortUpload, CompleteUpload, CreateUpload, PutPart, UploadCommand};
@@ -152,6 +154,8 @@ pub enum CommandBody {
     Fork(ForkCommand),
     /// Mirrors.
     Mirror(MirrorCommand),
+    /// Thin versions.
+    Thin(ThinCommand),
     /// Any other, with guards. See [`CommandBody::with`].
     Guarded(Guarded),
 }
@@ -180,6 +184,7 @@ macro_rules! each_family {
             CommandBody::Snapshot($command) => $value,
             CommandBody::Fork($command) => $value,
             CommandBody::Mirror($command) => $value,
+            CommandBody::Thin($command) => $value,
             CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
@@ -286,6 +291,7 @@ impl CommandBody {
             SnapshotCommand::read,
             ForkCommand::read,
             MirrorCommand::read,
+            ThinCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

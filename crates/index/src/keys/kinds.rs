@@ -170,6 +170,8 @@ row_kinds! {
     Manifest = [b'M'], Group, Extents, Reconcile;
     /// Manifest id: its reference count, when that is above 1.
     References = [b'Q'], Group, Nothing, Reconcile;
+    /// Manifest id: `DeltaCount` of a base.
+    Deltas = [b'z', 0], Group, Nothing, Reconcile;
     /// Time, bucket id, upload id: the queue of completed uploads to forget. It expires by time, also after its bucket.
     CompletedUntil = [b'Y'], Group, Nothing, DropCompletedUploads;
     /// Account, job: `BatchJob`. Group 0 only.
@@ -276,6 +278,8 @@ row_kinds! {
     SourceSettings = [b'o', 6], Bucket(Last), Nothing, Leave;
     /// Bucket id: `RestoredRecord` of a bucket that came from a backup.
     Restored = [b'o', 7], Bucket(Last), Nothing, Leave;
+    /// Bucket id: `ThinningRecord`.
+    Thinning = [b'z', 1], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `OriginRecord` of an imported bucket.
     Origin = [b'i', 2], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `PastRecord`.

@@ -6,7 +6,7 @@ use crate::command::CommandBody;
 use crate::keys;
 use crate::records::{DataRecord, GroupRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::data::{decode_entry, entry_data, first_held, references};
+use crate::store::data::{decode_entry, entry_data, first_held, versions_using};
 use crate::store::load;
 use esker_types::{DataId, ManifestId, Timestamp};
 use std::ops::ControlFlow;
@@ -163,6 +163,6 @@ impl QuerySpec for CountReferences {
     type Answer = Vec<u64>;
 
     fn answer(&self, rows: &dyn ReadRows) -> Result<Self::Answer, RowsError> {
-        self.manifests.iter().map(|manifest| references(rows, *manifest)).collect()
+        self.manifests.iter().map(|manifest| versions_using(rows, *manifest)).collect()
     }
 }

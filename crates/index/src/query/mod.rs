@@ -24,6 +24,7 @@ mod restored;
 mod snapshots;
 mod spec;
 mod targets;
+mod thin;
 mod undo;
 mod uploads;
 mod usage;
@@ -56,6 +57,7 @@ pub use restored::{GetRestored, ListPausedByRestore};
 pub use snapshots::*;
 pub use spec::{QueryHeader, QuerySpec, TypedQuery};
 pub use targets::{CountInFlight, GetMessages, GetTarget, HasDroppedQueues, ListTargets, PeekQueue};
+pub use thin::*;
 pub use undo::*;
 pub use uploads::*;
 pub use usage::*;
@@ -82,6 +84,7 @@ spec::queries! {
     ListSnapshots, CountExclusive, ListKept, GetStoredVersion, SurveySnapshots, PlanErase, PlanRelease,
     GetMirror, ListMirrors, GetSourceHead, CopyForMirror, ReadForMirror,
     GetLoss, ListUnreadable,
+    GetThinning, ListThinning, ListBases, ListForms,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
     GetGroups, GetAssignment, ListAssignments, GetGroupLoad, ListAccountQuotas, GetBatchWindow,
 }

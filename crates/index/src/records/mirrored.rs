@@ -57,10 +57,7 @@ wire! { MirroredVersion {
 impl MirroredVersion {
     /// The extents that must be fetched, unless they are shared.
     pub fn extents(&self) -> &[Extent] {
-        match &self.manifest {
-            Some(ManifestRecord { body: ManifestBody::Extents(extents), .. }) => extents,
-            _ => &[],
-        }
+        self.manifest.as_ref().map_or(&[], ManifestRecord::extents)
     }
 
     /// About as many bytes as it takes in a message.

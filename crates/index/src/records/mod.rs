@@ -31,6 +31,7 @@ mod setting;
 mod snapshot;
 mod stripe;
 mod target;
+mod thin;
 mod undo;
 mod upload;
 mod usage;
@@ -72,6 +73,7 @@ pub use target::{
     ExternalTarget, MessageRecord, QueueAttributes, QueueRecord, Receipt, TargetKind, TargetOptions,
     TargetRecord,
 };
+pub use thin::{Base, DeltaCount, Rewritten, Thin, ThinSetting, ThinningRecord};
 pub use undo::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
 pub use upload::{CompletedRecord, PartPage, PartRecord, UploadChecksum, UploadRecord};
 pub use usage::{AccountUsage, Amount, BucketUsage, BytesElsewhere, Usage, UsageHistory};

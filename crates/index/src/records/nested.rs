@@ -18,7 +18,7 @@ nested! { Versioned:
     Assignment, BatchWindow, ChangeRecord, DeliveryRecord, DeliveryRules, DirectoryEntry, ErasureRecord,
     ForkRecord, GroupCount, GroupEntry, JobRecord, ManifestRecord, MessageRecord, MirrorRecord, NodeRecord,
     OriginRecord, PartPage, PlacementState, QueueRecord, ReaderRecord, ReportRecord, RestoredRecord,
-    ScheduleRecord, SnapshotRecord, StripeRecord, TargetRecord, UploadRecord, VersionRecord
+    ScheduleRecord, SnapshotRecord, StripeRecord, TargetRecord, ThinningRecord, UploadRecord, VersionRecord
 }
 
 encoding! {

@@ -4,7 +4,7 @@ use super::Record;
 use super::access::{VersionAccess, VersionState, read_access, write_access};
 use super::encryption::format_level;
 use crate::codec::{Malformed, PartCount, Reader, Writer, wire};
-use esker_seal::Envelope;
+use esker_seal::{EncryptionMode, Envelope};
 use esker_types::{
     ETag, FormatLevel, ManifestId, ObjectChecksum, Sequence, StorageClass, Timestamp, VersionId, VersionLock,
     VersionUuid, VersioningState,
@@ -76,6 +76,11 @@ impl VersionRecord {
     /// The sealed key of its data, if it is an encrypted object.
     pub fn envelope(&self) -> Option<&Envelope> {
         self.object()?.envelope.as_deref()
+    }
+
+    /// What its envelope says about who may read it: the mode, the name of the key and the context.
+    pub(crate) fn sealing(&self) -> Option<(EncryptionMode, &str, &str)> {
+        self.envelope().map(|envelope| (envelope.mode, &*envelope.key_name, &*envelope.context))
     }
 
     /// Its state, if this is its place in the bucket's order.

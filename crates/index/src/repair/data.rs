@@ -36,6 +36,7 @@ impl Repair<'_> {
         }
         self.count_uses()?;
         self.note_garbage()?;
+        self.count_deltas()?;
         let is_group_in_doubt = self.is_in_doubt(&keys::group())?;
         self.each(RowKind::Manifest.tag(), |repair, row, value| {
             let id = ManifestId::from_bytes(field(row, 1)?);

@@ -30,9 +30,11 @@ impl Repair<'_> {
                 return Ok(());
             }
             let stored = repair.counted(&Note::Stored.of(id.as_bytes()))?;
-            // The last blobs of coded data may be on other nodes only.
+            // The last blobs of coded data may be on other nodes only. But short data may also be thin.
             let fits = stored == object.size
-                || (stored < object.size && repair.has(&Note::Unstriped.of(id.as_bytes()))?);
+                || (stored < object.size
+                    && repair.has(&Note::Unstriped.of(id.as_bytes()))?
+                    && !repair.may_be_thinned(bucket_of(row)?)?);
             if object.parts.is_none() && object.envelope.is_none() && stored > 0 && fits {
                 repair.save(keys::manifest(id), &of_data(DataId::from_bytes(*id.as_bytes()), object.size));
                 return Ok(());
@@ -72,10 +74,14 @@ impl Repair<'_> {
         })?;
         self.each(RowKind::Manifest.tag(), |repair, row, value| {
             let id = ManifestId::from_bytes(field(row, 1)?);
-            if repair.is_used(id)? || repair.is_garbage(id)? {
+            let manifest: ManifestRecord = decode(row, value)?;
+            if repair.is_base_in_doubt(id)? && manifest.encryption.is_none() {
+                let references = repair.counted(&Note::Uses.of(id.as_bytes()))? + 1;
+                repair.rows.put(keys::references(id), references.to_be_bytes().to_vec());
+            } else if repair.is_used(id)? || repair.is_garbage(id)? {
                 return Ok(());
             }
-            repair.adopt(&mut bucket, id, decode(row, value)?)
+            repair.adopt(&mut bucket, id, manifest)
         })?;
         self.each(&Note::Stored.of(&[]), |repair, note, _| {
             let data = DataId::from_bytes(field(note, 2)?);
@@ -108,7 +114,7 @@ impl Repair<'_> {
         self.save_bucket(bucket)
     }
 
-    /// Adds the manifest's stored bytes as an object. The key of encrypted ones was in the version that is lost.
+    /// Adds the manifest's content as an object, or its stored bytes if it is encrypted: the key was in the version that is lost.
     fn adopt(
         &mut self,
         bucket: &mut Bucket,
@@ -116,14 +122,10 @@ impl Repair<'_> {
         manifest: ManifestRecord,
     ) -> Result<(), RowsError> {
         let key = format!("{id}{}", if manifest.encryption.is_some() { ".encrypted" } else { "" });
-        let size = match &manifest.body {
-            ManifestBody::Inline(bytes) => bytes.len() as u64,
-            ManifestBody::Extents(extents) => extents.iter().map(|extent| extent.length).sum(),
-        };
-        self.save(
-            keys::manifest(id),
-            &ManifestRecord { body: manifest.body, parts: Vec::new(), encryption: None },
-        );
+        let rewritten = manifest.rewritten.filter(|_| manifest.encryption.is_none());
+        let manifest = ManifestRecord { rewritten, ..ManifestRecord::plain(manifest.body) };
+        let size = manifest.thin().map_or(manifest.stored_length(), |thin| thin.size);
+        self.save(keys::manifest(id), &manifest);
         let object = ObjectRecord {
             size,
             // Clients don't take the ETag of a multipart object for its MD5.
@@ -155,6 +157,5 @@ impl Repair<'_> {
 }
 
 fn of_data(data: DataId, length: u64) -> ManifestRecord {
-    let body = ManifestBody::Extents(vec![Extent { data, offset: 0, length }]);
-    ManifestRecord { body, parts: Vec::new(), encryption: None }
+    ManifestRecord::plain(ManifestBody::Extents(vec![Extent { data, offset: 0, length }]))
 }

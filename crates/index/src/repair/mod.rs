@@ -24,6 +24,7 @@ mod snapshots;
 mod stripes;
 mod tables;
 mod targets;
+mod thin;
 mod versions;
 
 pub use finding::{Finding, Subject};
@@ -111,7 +112,7 @@ enum Note {
     Stale,
     /// By data id: how many bytes are on the disks.
     Stored,
-    /// By manifest id: how many versions use it.
+    /// By manifest id: how many versions and deltas use it.
     Uses,
     /// By manifest id: a garbage entry lists it.
     Garbage,
@@ -240,6 +241,7 @@ impl<'a> Repair<'a> {
         self.repair_data()?;
         self.settle_nameless_shards()?;
         self.adopt_nameless_data()?;
+        self.settle_thinning()?;
         self.drop_stripes_without_data()?;
         self.derive_from_stripes()?;
         self.delete_under(&[NOTES])?;

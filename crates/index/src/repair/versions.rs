@@ -1,12 +1,12 @@
 //! Repairs a bucket's versions, and derives the rows of their ids, the live-key index and counters from them.
 
 use super::buckets::Bucket;
-use super::{Finding, Note, Repair, Subject, decode, malformed};
+use super::{Finding, Note, Repair, Subject, bucket_of, decode, malformed};
 use crate::keys::{self, RowKind};
 use crate::live::{Step, Tree};
 use crate::records::{BucketPhase, TagsRecord, VersionBody, VersionRecord};
 use crate::rows::RowsError;
-use crate::store::{carried, indexed_sequence, load, newest};
+use crate::store::{carried, indexed_sequence, load, newest, rows_under};
 use esker_types::{BucketLock, LegalHold, Sequence, VersionId, VersionLock, VersioningState};
 use std::ops::Bound;
 
@@ -100,7 +100,7 @@ impl Repair<'_> {
         Ok(other.is_some_and(|other| other != sequence))
     }
 
-    /// Whether the version is stale and its manifest was released, which happens only after its last version is removed.
+    /// Whether the version is stale, and its manifest was released for no other possible reason than its removal (thin 6).
     pub(super) fn is_known_deleted(&self, row: &[u8], version: &VersionRecord) -> Result<bool, RowsError> {
         let Some(manifest) = version.object().and_then(|object| object.manifest) else { return Ok(false) };
         let is_gone = || {
@@ -109,7 +109,12 @@ impl Repair<'_> {
                 !self.has(&row)? && !self.is_in_doubt(&row)? && !self.has(&keys::lost_manifest(manifest))?,
             )
         };
-        Ok(self.is_stale(row)? && (self.has(&Note::Garbage.of(manifest.as_bytes()))? || is_gone()?))
+        if !self.is_stale(row)? || !(self.has(&Note::Garbage.of(manifest.as_bytes()))? || is_gone()?) {
+            return Ok(false);
+        }
+        let may_be_encrypted =
+            version.envelope().is_none() && !rows_under(self.rows, &keys::envelope_count(""), 1)?.is_empty();
+        Ok(!may_be_encrypted && !self.may_be_thinned(bucket_of(row)?)?)
     }
 
     /// Makes a version agree with its tags and its ACL, and locks it if it may have lost a lock. Returns whether it lost any.

@@ -3,7 +3,7 @@
 use super::{load, manifest_of, records_under, rows_under};
 use crate::keys;
 use crate::records::{
-    GarbageHold, GarbageItem, GarbageRecord, ManifestBody, ManifestRecord, PartPage, PartRecord, Record,
+    DeltaCount, GarbageHold, GarbageItem, GarbageRecord, ManifestRecord, PartPage, PartRecord, Record,
 };
 use crate::rows::{ReadRows, RowsError};
 use esker_types::{BucketId, DataId, ManifestId, Timestamp, UploadId};
@@ -26,7 +26,7 @@ pub(crate) fn part_pages(
     records_under(rows, &keys::parts(bucket, upload), |row| Some(row.to_vec()))
 }
 
-/// How many versions use the manifest.
+/// How many versions and deltas use the manifest.
 pub(crate) fn references(rows: &dyn ReadRows, manifest: ManifestId) -> Result<u64, RowsError> {
     let row = keys::references(manifest);
     let Some(value) = rows.get(&row)? else { return Ok(1) };
@@ -34,15 +34,24 @@ pub(crate) fn references(rows: &dyn ReadRows, manifest: ManifestId) -> Result<u6
     Ok(u64::from_be_bytes(bytes))
 }
 
-/// Whether the loss of a manifest, or of any of its data, was accepted.
+/// How many of the manifest's references are those of deltas.
+pub(crate) fn deltas(rows: &dyn ReadRows, manifest: ManifestId) -> Result<u64, RowsError> {
+    Ok(load(rows, &keys::deltas(manifest))?.map_or(0, |DeltaCount(count)| count))
+}
+
+/// How many versions, present or kept, use the manifest.
+pub(crate) fn versions_using(rows: &dyn ReadRows, manifest: ManifestId) -> Result<u64, RowsError> {
+    Ok(references(rows, manifest)?.saturating_sub(deltas(rows, manifest)?))
+}
+
+/// Whether the loss of a manifest, or of any data that it needs, was accepted.
 pub(crate) fn is_lost(rows: &dyn ReadRows, manifest: ManifestId) -> Result<bool, RowsError> {
     // A manifest can name 10,000 parts, and most groups have no loss at all.
     if rows_under(rows, keys::LOSSES, 1)?.is_empty() {
         return Ok(false);
     }
     let Some(manifest) = manifest_of(rows, manifest)? else { return Ok(true) };
-    let ManifestBody::Extents(extents) = manifest.body else { return Ok(false) };
-    for extent in extents {
+    for extent in manifest.needed_extents() {
         if rows.get(&keys::loss(extent.data))?.is_some() {
             return Ok(true);
         }
@@ -69,10 +78,7 @@ pub(crate) fn entry_data(
             let row = keys::manifest(*manifest);
             let record: ManifestRecord =
                 load(rows, &row)?.ok_or_else(|| RowsError::corrupt(&row, "the manifest is missing"))?;
-            Ok(match record.body {
-                ManifestBody::Inline(_) => Vec::new(),
-                ManifestBody::Extents(extents) => extents.iter().map(|e| (e.data, e.length)).collect(),
-            })
+            Ok(record.extents().iter().map(|e| (e.data, e.length)).collect())
         }
     }
 }

@@ -219,6 +219,7 @@ fn what_encryption_adds_is_golden() {
         body: ManifestBody::Inline(Bytes::from_static(b"sealed")),
         parts: vec![],
         encryption: Some(Box::new(DataEncryption { identity: DataIdentity([4; 16]), salts: vec![SALT] })),
+        rewritten: None,
     };
     let attachments = encrypted(EncryptionMode::Named, 4, Some(SALT));
     let put = PutObject { attachments, ..put("a", NewData::Inline(Bytes::from_static(b"sealed"))) };

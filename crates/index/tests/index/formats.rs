@@ -165,6 +165,7 @@ fn records_are_golden() {
                 body: ManifestBody::Inline(Bytes::from_static(b"hello")),
                 parts: Vec::new(),
                 encryption: None,
+                rewritten: None,
             }),
         ),
         (
@@ -173,6 +174,7 @@ fn records_are_golden() {
                 body: ManifestBody::Extents(vec![extent]),
                 parts: vec![summary],
                 encryption: None,
+                rewritten: None,
             }),
         ),
         ("held", record(DataRecord::Held)),

@@ -295,6 +295,7 @@ fn answers() -> Vec<(&'static str, Answer)> {
             body: ManifestBody::Extents(vec![extent]),
             parts: vec![],
             encryption: None,
+            rewritten: None,
         }),
         key_exists: true,
         tags: vec![],

@@ -11,7 +11,7 @@ use esker_client::source::losses::{lost_grants, lost_properties, part_sizes, sto
 use esker_client::source::{Attachments, DataStream, Description, SourceVersion};
 use esker_index::command::{CommandBody, Governance, PutLegalHold, PutRetention, PutTags};
 use esker_index::query::{Detail, GetLoss, VersionAnswer};
-use esker_index::records::{LossState, ManifestBody, ManifestRecord, ObjectRecord};
+use esker_index::records::{LossState, ManifestRecord, ObjectRecord};
 use esker_objects::fill::Digests;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::ObjectKey;
@@ -148,11 +148,8 @@ impl Pass<'_> {
 
     /// A record outlasts the data's return, so it is only a reason to read the bytes.
     async fn has_recorded_loss(&self, manifest: Option<&ManifestRecord>) -> Result<bool, S3Error> {
-        let Some(ManifestBody::Extents(extents)) = manifest.map(|manifest| &manifest.body) else {
-            return Ok(false);
-        };
         let metadata = &self.cx.filler.objects.metadata;
-        for extent in extents {
+        for extent in manifest.map_or(&[][..], ManifestRecord::extents) {
             if metadata.ask(extent.data.group(), GetLoss { data: extent.data }).await? != LossState::None {
                 return Ok(true);
             }
@@ -230,7 +227,7 @@ fn unreadable(error: S3Error) -> Fault {
 mod tests {
     use super::*;
     use esker_client::source::Parts;
-    use esker_index::records::PartSummary;
+    use esker_index::records::{ManifestBody, PartSummary};
     use esker_s3::checksum::ChecksumState;
     use esker_types::{ChecksumAlgorithm, ETag, ObjectChecksum, StorageClass, VersionLock};
 
@@ -252,7 +249,7 @@ mod tests {
         };
         let parts =
             [(1, 3), (2, 1)].map(|(number, size)| PartSummary { number, size, checksum: None }).into();
-        let manifest = ManifestRecord { body: ManifestBody::Extents(Vec::new()), parts, encryption: None };
+        let manifest = ManifestRecord { parts, ..ManifestRecord::plain(ManifestBody::Extents(Vec::new())) };
         assert!(differences(&same, &object, Some(&manifest)).is_empty());
 
         let checksum =

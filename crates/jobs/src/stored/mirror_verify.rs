@@ -107,7 +107,7 @@ impl Kind for MirrorVerify {
                 let mut found = difference(source, own);
                 if let Some(own) = own.filter(|_| found.is_none() && job.parameter("data") == "true") {
                     bytes += own.record.object().map_or(0, |object| object.size);
-                    found = match objects.has_right_bytes(route.bucket, (key, *sequence), own).await {
+                    found = match objects.has_right_bytes(route, (key, *sequence)).await {
                         Ok(is_right) => (!is_right).then_some("its bytes don't match its checksum"),
                         Err(error) if error.code == ErrorCode::ServiceUnavailable => return Err(error),
                         Err(_) if Changed::after(objects, route, at).await?.includes(place, id) => None,

@@ -7,10 +7,10 @@ use crate::request::bucket_name;
 use esker_access::Action;
 use esker_client::api::cluster::erasure::REPAIRED;
 use esker_index::command::{ChangeJob, StepEnd};
-use esker_objects::Objects;
 use esker_objects::authorize::Sender;
 use esker_objects::route::Route;
 use esker_objects::walk::{List, Position, Walk};
+use esker_objects::{Objects, VerifiedBases};
 use esker_rpc::StripeCondition;
 use esker_s3::{ErrorCode, S3Error};
 
@@ -89,9 +89,9 @@ async fn page(objects: &Objects, route: Route, at: &Position) -> Result<Page, S3
     if limit < entries.len() {
         (entries, next) = list(limit).await?;
     }
-    let mut page = Page { next, ..Page::default() };
+    let (mut page, mut bases) = (Page { next, ..Page::default() }, VerifiedBases::new());
     for entry in &entries {
-        let (stripes, condition) = objects.verify_version(route, entry).await?;
+        let (stripes, condition) = objects.verify_version(route, entry, &mut bases).await?;
         page.stripes += stripes;
         let reason = match condition {
             StripeCondition::Intact => continue,

@@ -21,7 +21,7 @@ use std::sync::Arc;
 pub(super) const PLAIN_CHUNK_BYTES: u64 = CHUNK_BYTES / SEALED_BLOCK_BYTES as u64 * BLOCK_BYTES as u64;
 
 /// The key of an object's data, out of its envelope.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct DataKey {
     pub(crate) key: CipherKey,
     pub(crate) identity: DataIdentity,
@@ -38,7 +38,12 @@ impl DataKey {
     /// A sealer for one more stream of the data, and the salt that must be stored with it.
     pub(crate) fn stream(&self, random: &dyn Random) -> (Sealer, Salt) {
         let salt = Salt(draw(random));
-        (Sealer::new(StreamKey::new(&self.key, &salt)), salt)
+        (self.sealer(&salt), salt)
+    }
+
+    /// A sealer for the stream with this salt. It must be given the same bytes every time.
+    pub(crate) fn sealer(&self, salt: &Salt) -> Sealer {
+        Sealer::new(StreamKey::new(&self.key, salt))
     }
 
     /// The entity tag of data with this MD5. With a client's key it is random, since lists show it without the key.
@@ -202,6 +207,6 @@ impl BlobRead {
     }
 }
 
-fn corrupt(what: &str) -> StorageError {
+pub(super) fn corrupt(what: &str) -> StorageError {
     StorageError::Corrupt(what.to_owned())
 }

@@ -7,7 +7,7 @@ use crate::cache::Generations;
 use crate::metadata::MetadataClient;
 use esker_index::command::RecordLoss;
 use esker_index::query::GetLoss;
-use esker_index::records::{LossState, ObjectRecord};
+use esker_index::records::{LossState, ManifestRecord, ObjectRecord};
 use esker_rpc::{StorageError, UNREADABLE_BLOBS_TOTAL};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BlobId, BucketId, FormatLevel, GroupId, ManifestId, ObjectKey, Sequence, VersionId};
@@ -23,7 +23,7 @@ pub(crate) struct ReadVersion {
     key: ObjectKey,
     id: VersionId,
     sequence: Sequence,
-    manifest: Option<ManifestId>,
+    pub(super) manifest: Option<ManifestId>,
 }
 
 impl ReadVersion {
@@ -34,6 +34,11 @@ impl ReadVersion {
         object: &ObjectRecord,
     ) -> ReadVersion {
         ReadVersion { bucket, key: key.clone(), id, sequence, manifest: object.manifest }
+    }
+
+    /// For reading data that the version does not have yet, and whose absence is therefore no loss.
+    pub(crate) fn uncommitted(self) -> ReadVersion {
+        ReadVersion { manifest: None, ..self }
     }
 }
 
@@ -81,12 +86,19 @@ impl Losses {
         Ok(known)
     }
 
-    /// False if the version was deleted, replaced or encrypted since the read began.
+    /// False if the version was deleted, replaced, encrypted or rewritten since the read began.
     async fn still_has_its_data(&self, group: GroupId, version: &ReadVersion) -> Result<bool, S3Error> {
-        let ReadVersion { bucket, ref key, ref id, sequence, manifest } = *version;
+        Ok(self.present_manifest(group, version).await?.is_some_and(|(id, _)| Some(id) == version.manifest))
+    }
+
+    /// The manifest that the version has now.
+    pub(super) async fn present_manifest(
+        &self,
+        group: GroupId,
+        &ReadVersion { bucket, ref key, ref id, sequence, .. }: &ReadVersion,
+    ) -> Result<Option<(ManifestId, ManifestRecord)>, S3Error> {
         let stored = self.metadata.stored_version((group, bucket), key, (id, sequence)).await?;
-        let found = stored.and_then(|answer| answer.found);
-        Ok(found.is_some_and(|found| found.record.object().is_some_and(|object| object.manifest == manifest)))
+        Ok(stored.and_then(|answer| answer.found?.record.object()?.manifest.zip(answer.manifest)))
     }
 
     pub(super) fn gap(&self, version: &ReadVersion) -> Option<u64> {

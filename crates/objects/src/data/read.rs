@@ -2,12 +2,14 @@
 
 use super::cipher::{DataKey, Decryption, PLAIN_CHUNK_BYTES, Stream};
 use super::errors::ReadError;
+use super::frames;
 use crate::observer::{self, Stage};
 use bytes::Bytes;
 use esker_index::records::{ManifestBody, ManifestRecord};
 use esker_rpc::{BlobInfo, BlobReader, BlobStore, StorageError};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Extent};
 use futures::StreamExt as _;
+use futures::stream::BoxStream;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
@@ -63,6 +65,8 @@ enum Source {
         next: Option<(BlobId, u64, Opening)>,
         rest: BlobRanges,
     },
+    /// It is decoded from thin data.
+    Frames(BoxStream<'static, Result<Bytes, ReadError>>),
 }
 
 struct Blob {
@@ -76,6 +80,20 @@ impl ObjectReader {
     /// Opens a range of an object's data; the range must lie within the object. The first blob is open when
     /// this returns, so a missing one is noticed before a reply has begun. Encrypted data needs its `key`.
     pub(super) async fn open(
+        storage: &Arc<dyn BlobStore>,
+        manifest: ManifestRecord,
+        key: Option<&DataKey>,
+        range: ByteRange,
+    ) -> Result<ObjectReader, ReadError> {
+        if manifest.thin().is_none() {
+            return ObjectReader::open_stored(storage, manifest, key, range).await;
+        }
+        // In a box, so that it does not enlarge the reads of whole data.
+        Ok(ObjectReader(Source::Frames(Box::pin(frames::open(storage, manifest, key, range)).await?)))
+    }
+
+    /// The same for a range of the stored bytes, which are decrypted but not decoded.
+    pub(super) async fn open_stored(
         storage: &Arc<dyn BlobStore>,
         manifest: ManifestRecord,
         key: Option<&DataKey>,
@@ -125,6 +143,7 @@ impl ObjectReader {
                     return blob.next().await.map(Some).map_err(ReadError::of(blob.id));
                 }
                 Source::Blobs { .. } => self.advance().await?,
+                Source::Frames(frames) => return frames.next().await.transpose(),
             }
         }
     }
@@ -133,7 +152,7 @@ impl ObjectReader {
     pub(super) fn take_inline(&mut self) -> Option<Bytes> {
         match &mut self.0 {
             Source::Inline(bytes) => Some(std::mem::take(bytes)),
-            Source::Blobs { .. } => None,
+            Source::Blobs { .. } | Source::Frames(_) => None,
         }
     }
 

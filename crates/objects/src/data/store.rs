@@ -10,7 +10,7 @@ use super::pipeline::{Pipeline, Source, Transform};
 use crate::metadata::{Pending, UploadStripes};
 use crate::{observer, refusal};
 use bytes::{Bytes, BytesMut};
-use esker_rpc::{BlobStore, BodyAborted, Patience, PutHint, StorageError, StoredBlob};
+use esker_rpc::{BlobStore, BodyAborted, PutHint, StorageError, StoredBlob};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::sealed_length;
 use esker_types::{BlobId, CHUNK_BYTES, DataId, GroupId};
@@ -41,6 +41,8 @@ pub(crate) struct StoreTarget {
     pub(crate) group: GroupId,
     /// Bodies of at most so many bytes, before they are encrypted, are not stored but returned.
     pub(crate) inline_bytes_max: usize,
+    /// See [`PutHint::awaits_all`].
+    pub(crate) awaits_all: bool,
 }
 
 /// Stores all bytes of a pipeline. Whether they may be committed, and how many they were before they were encrypted, is for the
@@ -73,11 +75,12 @@ async fn store_pieces<S: Source, T: Transform>(
             let id = DataId::new(data.clock.now().millis(), target.group, data.random.u64());
             let pending = Pending::new(Arc::clone(&data.metadata), Arc::clone(&data.storage), id);
             let first = [small.freeze(), piece];
+            let hint = PutHint { length: expected, awaits_all: target.awaits_all, ..PutHint::default() };
             let pending = if pieces.has_ended() {
-                write_short(data, pending, first, pieces).await?
+                write_short(data, pending, hint, first, pieces).await?
             } else {
                 // In a box, so that it does not enlarge the requests of small objects.
-                Box::pin(write_long(data, pending, expected, first, pieces)).await?
+                Box::pin(write_long(data, pending, hint, first, pieces)).await?
             };
             pieces.digested().await?;
             return Ok(Stored::Blobs(pending));
@@ -91,6 +94,7 @@ async fn store_pieces<S: Source, T: Transform>(
 async fn write_short<S: Source, T: Transform>(
     data: &DataStore,
     mut pending: Pending,
+    hint: PutHint,
     first: [Bytes; 2],
     rest: &mut Pipeline<S, T>,
 ) -> Result<Pending, S3Error> {
@@ -101,7 +105,7 @@ async fn write_short<S: Source, T: Transform>(
     }
     pending.length = pieces.iter().map(|piece| piece.len() as u64).sum();
     let (id, length) = (BlobId { data: pending.data, chunk: 0 }, Some(pending.length));
-    let hint = PutHint { length, ..PutHint::default() };
+    let hint = PutHint { length, ..hint };
     let stored = data.storage.put(id, hint, futures::stream::iter(pieces).map(Ok).boxed()).await;
     let stored = stored.and_then(|stored| accept(&pending.stripes, id, stored, length));
     pending.late.extend(stored.map_err(|error| write_error(&error))?.late);
@@ -113,13 +117,12 @@ async fn write_short<S: Source, T: Transform>(
 async fn write_long<S: Source, T: Transform>(
     data: &DataStore,
     pending: Pending,
-    expected: Option<u64>,
+    hint: PutHint,
     first: [Bytes; 2],
     rest: &mut Pipeline<S, T>,
 ) -> Result<Pending, S3Error> {
     let (storage, stripes) = (Arc::clone(&data.storage), Arc::clone(&pending.stripes));
-    let (puts, patience) = (JoinSet::new(), Patience::default());
-    let writer = BlobWriter { storage, puts, pending, current: None, expected, patience };
+    let writer = BlobWriter { storage, puts: JoinSet::new(), pending, current: None, hint };
     // Staging runs beside the body, which may be silent for longer than a stripe may wait.
     let staging = stripes.keep_staging(data.stage_after).map_err(refusal::s3_error);
     Ok(tokio::try_join!(writer.write_all(first, rest), staging)?.0)
@@ -140,9 +143,8 @@ struct BlobWriter {
     pending: Pending,
     /// The blob that takes bytes, and how many it has room for.
     current: Option<(mpsc::Sender<Message>, u64)>,
-    /// The length that the body is expected to have.
-    expected: Option<u64>,
-    patience: Patience,
+    /// For every blob, except that its length is the one expected of the whole body.
+    hint: PutHint,
 }
 
 impl BlobWriter {
@@ -205,8 +207,8 @@ impl BlobWriter {
         let id = BlobId { data: self.pending.data, chunk };
         let (sender, receiver) = mpsc::channel(PIECES_WAITING);
         let length =
-            self.expected.map(|expected| expected.saturating_sub(self.pending.length).min(CHUNK_BYTES));
-        let hint = PutHint { length, patience: self.patience.clone() };
+            self.hint.length.map(|expected| expected.saturating_sub(self.pending.length).min(CHUNK_BYTES));
+        let hint = PutHint { length, ..self.hint.clone() };
         let (storage, stripes) = (Arc::clone(&self.storage), Arc::clone(&self.pending.stripes));
         let put = async move { put_blob(&*storage, &stripes, id, hint, receiver).await };
         self.puts.spawn(put.in_current_span());

@@ -8,8 +8,9 @@ use super::pipeline::Source;
 use super::read::ObjectReader;
 use bytes::Bytes;
 use esker_index::records::{ManifestBody, ManifestRecord};
+use esker_rpc::BlobStore;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::ByteRange;
+use esker_types::{ByteRange, ManifestId};
 use std::sync::Arc;
 
 /// A range of a version as it is read.
@@ -21,6 +22,15 @@ pub struct VersionReader {
     position: u64,
     /// The offset at which the range ends.
     end: u64,
+    /// None if it must not continue with another manifest.
+    resumption: Option<Resumption>,
+}
+
+/// What a reader needs to continue after its version was rewritten (thin 5).
+struct Resumption {
+    storage: Arc<dyn BlobStore>,
+    key: Option<DataKey>,
+    origin: ManifestId,
 }
 
 impl VersionReader {
@@ -41,6 +51,11 @@ impl VersionReader {
             Box::pin(ObjectReader::open(&data.storage, manifest.clone(), key, rest)).await?;
             data.losses.set_gap(&version, None);
         }
+        let resumption = version.manifest.filter(|_| !manifest.extents().is_empty()).map(|id| Resumption {
+            storage: Arc::clone(&data.storage),
+            key: key.cloned(),
+            origin: manifest.origin(id),
+        });
         let reader = ObjectReader::open(&data.storage, manifest, key, range).await?;
         Ok(VersionReader {
             reader,
@@ -48,7 +63,13 @@ impl VersionReader {
             version,
             position: range.first,
             end: range.last + 1,
+            resumption,
         })
+    }
+
+    /// Ties it to its manifest, for a caller that reads or checks the stored form and not just the content.
+    pub(crate) fn pinned(self) -> VersionReader {
+        VersionReader { resumption: None, ..self }
     }
 
     /// All bytes of the range, if the object is kept in the index. Nothing is left to read then.
@@ -58,9 +79,37 @@ impl VersionReader {
 
     /// The next piece, or the storage layer's own error, which is neither explained nor recorded.
     pub async fn try_next(&mut self) -> Result<Option<Bytes>, ReadError> {
-        let piece = self.reader.next().await?;
-        self.position += piece.as_ref().map_or(0, |piece| piece.len() as u64);
-        Ok(piece)
+        loop {
+            match self.reader.next().await {
+                Ok(piece) => {
+                    self.position += piece.as_ref().map_or(0, |piece| piece.len() as u64);
+                    return Ok(piece);
+                }
+                Err(error) => Box::pin(self.resume(error)).await?,
+            }
+        }
+    }
+
+    /// Continues at the same offset if the version has a new manifest with the same content. Otherwise returns the error.
+    async fn resume(&mut self, mut error: ReadError) -> Result<(), ReadError> {
+        while let (Some(resumption), Some(blob)) = (&self.resumption, error.blob)
+            && self.position < self.end
+            && let Ok(Some((id, manifest))) =
+                self.losses.present_manifest(blob.data.group(), &self.version).await
+            && Some(id) != self.version.manifest
+            && manifest.origin(id) == resumption.origin
+        {
+            self.version.manifest = Some(id);
+            let rest = ByteRange { first: self.position, last: self.end - 1 };
+            match ObjectReader::open(&resumption.storage, manifest, resumption.key.as_ref(), rest).await {
+                Ok(reader) => {
+                    self.reader = reader;
+                    return Ok(());
+                }
+                Err(again) => error = again,
+            }
+        }
+        Err(error)
     }
 }
 

@@ -154,6 +154,12 @@ impl UploadStripes {
         }
     }
 
+    /// Stages the last stripes of a complete upload, so that its blobs can be read before it is committed (thin 4).
+    pub(crate) async fn stage_rest(&self) -> Result<(), ProposeError> {
+        let is_done = self.state.borrow().unstaged.is_empty();
+        if is_done { Ok(()) } else { self.stage_patiently().await }
+    }
+
     /// Stages once, and outlasts an outage of the index for as long as the client has a body to send.
     async fn stage_patiently(&self) -> Result<(), ProposeError> {
         let unavailable = Err(ProposeError::NotApplied(ErrorCode::ServiceUnavailable));

@@ -4,19 +4,40 @@ use super::Served;
 use super::exchange::{CHECKSUM, CHECKSUM_BYTES};
 use crate::data::{CopyDigests, DataKey, ReadVersion, Source as _, VersionReader};
 use crate::handle::Objects;
-use crate::route::BucketRef;
+use crate::route::{BucketRef, Route};
 use crate::write::DEFAULT_CHECKSUM;
 use bytes::Bytes;
 use esker_index::query::GetStoredVersion;
-use esker_index::records::{ManifestBody, ManifestRecord, MirroredVersion, VersionRecord};
+use esker_index::records::{ManifestBody, ManifestRecord, VersionRecord};
 use esker_s3::checksum::ChecksumState;
 use esker_s3::{ErrorCode, S3Error};
-use esker_seal::Place;
+use esker_seal::{Place, Sealer};
 use esker_types::{BucketId, ByteRange, Checksum, ManifestId, ObjectKey, Sequence};
 use futures::{StreamExt as _, stream};
+use std::collections::VecDeque;
 
 /// A version, by its key and its sequence.
 type Placed<'a> = (&'a ObjectKey, Sequence);
+
+/// The bytes of a reader, encrypted if there is a sealer.
+struct Resealed {
+    reader: Option<VersionReader>,
+    sealer: Option<Sealer>,
+    ready: VecDeque<Bytes>,
+}
+
+impl Resealed {
+    async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        while self.ready.is_empty() {
+            match (self.reader.next().await?, &mut self.sealer) {
+                (Some(piece), Some(sealer)) => sealer.seal(&piece, |sealed| self.ready.push_back(sealed)),
+                (None, sealer) => return Ok(sealer.take().and_then(Sealer::finish)),
+                (piece, None) => return Ok(piece),
+            }
+        }
+        Ok(self.ready.pop_front())
+    }
+}
 
 impl Objects {
     pub(super) async fn serve_extent(
@@ -33,17 +54,26 @@ impl Objects {
         let query = GetStoredVersion { bucket: route.bucket, key: key.clone(), sequence };
         let stored = self.metadata.ask(route.group, query).await?.ok_or_else(changed)?;
         let is_same = stored.record.object().is_some_and(|object| object.manifest == Some(manifest));
-        let Some(ManifestBody::Extents(extents)) = stored.manifest.filter(|_| is_same).map(|it| it.body)
-        else {
-            return Err(changed());
+        let real = stored.manifest.filter(|_| is_same).ok_or_else(changed)?;
+        let presented = real.clone().presented_whole();
+        let extent = *presented.extents().get(usize::from(number)).ok_or_else(changed)?;
+        let (length, at) = (extent.length, (key, sequence));
+        let (reader, sealer) = match real.thin().map(|thin| thin.size) {
+            None => {
+                let alone = ManifestRecord::plain(ManifestBody::Extents(vec![extent]));
+                (self.open_whole(route.bucket, at, &stored.record, (alone, length), None).await?, None)
+            }
+            // Frames and bases may hold content that the mirror is not to have (thin 18).
+            Some(size) => {
+                let place = Place { bucket: route.bucket, key };
+                let key = stored.record.envelope().map(|it| self.data_key(it, place)).transpose()?;
+                let salt = presented.encryption.as_ref().and_then(|it| it.salts.first());
+                let sealer = key.as_ref().zip(salt).map(|(key, salt)| key.sealer(salt));
+                (self.open_whole(route.bucket, at, &stored.record, (real, size), key.as_ref()).await?, sealer)
+            }
         };
-        let extent = extents.into_iter().nth(usize::from(number)).ok_or_else(changed)?;
-        let (length, body) = (extent.length, ManifestBody::Extents(vec![extent]));
-        let alone = ManifestRecord { body, parts: Vec::new(), encryption: None };
-        let reader =
-            self.open_whole(route.bucket, (key, sequence), &stored.record, (alone, length), None).await?;
         let pieces = stream::try_unfold(
-            (reader, Some(ChecksumState::new(CHECKSUM))),
+            (Resealed { reader, sealer, ready: VecDeque::new() }, Some(ChecksumState::new(CHECKSUM))),
             |(mut reader, state)| async move {
                 let Some(mut state) = state else { return Ok(None) };
                 Ok(Some(match reader.next().await? {
@@ -58,17 +88,15 @@ impl Objects {
         Ok(Served::Stream(length + CHECKSUM_BYTES as u64, pieces.boxed()))
     }
 
-    /// Reads all bytes of a version. Returns whether they match its checksum, or else its ETag, as far as those can be computed
+    /// Reads all bytes of a version, unless it is gone. Returns whether they match its checksum, or else its ETag, as far as those can be computed
     /// without its parts or a client's key.
     ///
     /// # Errors
     /// As [`Objects::read`].
-    pub async fn has_right_bytes(
-        &self,
-        bucket: BucketId,
-        at: Placed<'_>,
-        version: &MirroredVersion,
-    ) -> Result<bool, S3Error> {
+    pub async fn has_right_bytes(&self, route: Route, at: Placed<'_>) -> Result<bool, S3Error> {
+        let Route { bucket, group } = route;
+        let query = GetStoredVersion { bucket, key: at.0.clone(), sequence: at.1 };
+        let Some(version) = self.metadata.ask(group, query).await? else { return Ok(true) };
         let Some((object, mut manifest)) = version.record.object().zip(version.manifest.clone()) else {
             return Ok(true);
         };
@@ -78,11 +106,7 @@ impl Objects {
             .map(|it| self.data_key(it, Place { bucket, key: at.0 }));
         let key = key.transpose()?;
         let is_opaque = envelope.is_some() && key.is_none();
-        let length = match &manifest.body {
-            ManifestBody::Inline(bytes) if is_opaque => bytes.len() as u64,
-            ManifestBody::Extents(extents) if is_opaque => extents.iter().map(|extent| extent.length).sum(),
-            _ => object.size,
-        };
+        let length = if is_opaque { manifest.stored_length() } else { object.size };
         manifest.encryption.take_if(|_| is_opaque);
         let reader = self.open_whole(bucket, at, &version.record, (manifest, length), key.as_ref()).await?;
         let checksum = object.checksum.as_ref().filter(|it| it.composite_of.is_none()).map(|it| &it.value);
@@ -115,7 +139,7 @@ impl Objects {
         let Some((object, range)) = record.object().zip(ByteRange::whole(length)) else { return Ok(None) };
         let version = ReadVersion::new(bucket, key, (record.id.clone(), sequence), object);
         match VersionReader::open(&self.data, version.clone(), manifest, data_key, range).await {
-            Ok(reader) => Ok(Some(reader)),
+            Ok(reader) => Ok(Some(reader.pinned())),
             Err(error) => Err(self.data.losses.explain(&version, error).await),
         }
     }

@@ -1,7 +1,9 @@
-//! Encrypts an existing version in place: its id, date, ETag, parts and lock stay as they are.
+//! Encrypts or [thins](thin) an existing version in place: its id, date, ETag, parts and lock stay as they are.
 
 mod convert;
+mod encode;
 mod rewrap;
+pub mod thin;
 mod transfer;
 
 use crate::data::{CopyDigests, DataKey, Transform};
@@ -13,6 +15,7 @@ use crate::write::{Content, DEFAULT_CHECKSUM, Destination};
 use bytes::Bytes;
 use esker_index::command::{CommandBody, EncryptVersion, Target};
 use esker_index::query::VersionEntry;
+use esker_index::records::ObjectRecord;
 use esker_s3::body::BodySummary;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
@@ -38,7 +41,7 @@ impl Objects {
         let plain = object.record.manifest.filter(|_| self.metadata.level(route.group) >= FormatLevel::Five);
         let whole = ByteRange::whole(object.record.size);
         let reader = self.read(&mut object, None, whole).await?;
-        let mut body = self.pipeline(reader, KnownDigests::of(bucket, &object));
+        let mut body = self.pipeline(reader, KnownDigests::of(bucket, &object.key, &object.record));
         let key = DataKey::draw(&*self.random, master.mode);
         let inline_bytes_max = self.settings.inline_bytes_max;
         // Always the incarnation that was read: a later one counts its sequences anew.
@@ -78,14 +81,13 @@ struct KnownDigests {
 }
 
 impl KnownDigests {
-    fn of(bucket: &BucketName, object: &FoundObject) -> KnownDigests {
-        let record = &object.record;
+    fn of(bucket: &BucketName, key: &ObjectKey, record: &ObjectRecord) -> KnownDigests {
         let checksum = record.checksum.as_ref().filter(|checksum| checksum.composite_of.is_none());
         // The ETag of an imported version, or of its copy, may only look like an MD5 (import 9). It then has a checksum.
         let is_md5 = record.parts.is_none() && record.etag.parts().is_none() && checksum.is_none();
         KnownDigests {
             bucket: bucket.clone(),
-            key: object.key.clone(),
+            key: key.clone(),
             computed: CopyDigests::new(checksum.map_or(DEFAULT_CHECKSUM, |known| known.value.algorithm())),
             etag: is_md5.then(|| record.etag.clone()),
             checksum: checksum.map(|known| known.value.clone()),

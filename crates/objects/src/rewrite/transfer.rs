@@ -27,7 +27,7 @@ impl Objects {
     ) -> Result<Written, S3Error> {
         let parts = source.manifest.as_ref().map(|manifest| manifest.parts.clone()).unwrap_or_default();
         let reader = self.read(source, key, ByteRange::whole(source.record.size)).await?;
-        let mut body = self.pipeline(wrap(reader), KnownDigests::of(from, source));
+        let mut body = self.pipeline(wrap(reader), KnownDigests::of(from, &source.key, &source.record));
         self.put_like(new, &mut body, Some((&source.record, &parts)), guard).await
     }
 }

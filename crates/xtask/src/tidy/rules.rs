@@ -26,7 +26,7 @@ const S3: Page =
     Page { in_test_name: Some("rule_"), needs_tests: true, ..Page::new("s3-rules", "docs/s3-rules.md") };
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
 const CHANGES: Page = Page { reserved: &[32, 33], ..Page::new("changes", "docs/rules/changes.md") };
-const PAGES: [Page; 12] = [
+const PAGES: [Page; 13] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
     Page::new("object-api", "docs/rules/object-api.md"),
@@ -35,6 +35,7 @@ const PAGES: [Page; 12] = [
     Page::new("erasure", "docs/rules/erasure.md"),
     Page::new("import", "docs/rules/import.md"),
     Page::new("snapshots", "docs/rules/snapshots.md"),
+    Page::new("thin", "docs/rules/thin.md"),
     Page::new("websites", "docs/rules/websites.md"),
     Page { reserved: &[5, 12, 13, 14, 15, 21, 22, 23], ..Page::new("scale", "docs/rules/scale.md") },
     UNDO,

@@ -90,7 +90,7 @@ fn share(
     if is_lost(context.rows, manifest)? {
         refuse!(Refusal::NoSuchVersion);
     }
-    data::retain(context, manifest)?;
+    data::share(context, manifest, (target.bucket, target.bucket))?;
     Ok(Ok((Some(manifest), other.envelope.clone())))
 }
 
@@ -116,13 +116,10 @@ fn assemble(
         refuse!(Refusal::DataSettled);
     }
     let manifest = uploads::assemble(context, bucket, target, (id, &upload), &parts, None)?;
-    if let Some(ManifestRecord { body, encryption, .. }) = manifest_of(context.rows, manifest)? {
-        let encryption = encryption.or_else(|| given.encryption.clone());
-        data::save_manifest(
-            context,
-            manifest,
-            &ManifestRecord { body, parts: given.parts.clone(), encryption },
-        );
+    if let Some(record) = manifest_of(context.rows, manifest)? {
+        let encryption = record.encryption.or_else(|| given.encryption.clone());
+        let record = ManifestRecord { parts: given.parts.clone(), encryption, ..record };
+        data::save_manifest(context, manifest, &record);
     }
     Ok(Ok((Some(manifest), own.or_else(|| object.envelope.clone()))))
 }
@@ -141,6 +138,8 @@ fn describes(manifest: &ManifestRecord, object: &ObjectRecord) -> bool {
     let identities =
         (manifest.encryption.as_ref().map(|it| it.identity), object.envelope.as_ref().map(|it| it.identity));
     size == Some(object.size)
+        // It could name any manifest of this cluster as its base.
+        && manifest.rewritten.is_none()
         && manifest.parts.len() <= usize::from(PART_NUMBER_MAX)
         && (manifest.parts.is_empty() || of_parts == size)
         && manifest.encryption.as_ref().is_none_or(|it| it.salts.len() == lengths.len())

@@ -1,9 +1,9 @@
 //! A present or kept version as its mirror needs it.
 
 use crate::keys;
-use crate::records::{ManifestBody, MirroredVersion, ObjectRecord};
+use crate::records::{ManifestBody, ManifestRecord, MirroredVersion, ObjectRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::data::{is_lost, references};
+use crate::store::data::{is_lost, versions_using};
 use crate::store::{Stored, acl_of, manifest_of, rows_from, stored, version_in};
 use esker_types::{BucketId, ObjectKey, Sequence};
 
@@ -34,9 +34,9 @@ pub(super) fn mirrored(
     if let Some((object, id)) = record.object().and_then(|object| Some((object, object.manifest?)))
         && !is_lost(rows, id)?
     {
-        manifest = manifest_of(rows, id)?;
+        manifest = manifest_of(rows, id)?.map(ManifestRecord::presented_whole);
         let is_stored = manifest.as_ref().is_some_and(|it| matches!(it.body, ManifestBody::Extents(_)));
-        if is_stored && references(rows, id)? > 1 {
+        if is_stored && versions_using(rows, id)? > 1 {
             shares = sharer(rows, bucket, (key.as_bytes(), sequence), object, earlier)?;
         }
     }
