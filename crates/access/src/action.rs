@@ -86,7 +86,7 @@ actions! {
         TakeSnapshot LockSnapshot DropSnapshot
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
-        UpgradeCluster CreateBackup AcceptDataLoss VerifyData Import TraceRequests EraseData
+        UpgradeCluster CreateBackup AcceptDataLoss VerifyData Import TraceRequests EraseData ThinBucket
     }
 }
 

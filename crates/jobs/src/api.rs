@@ -9,6 +9,7 @@ use crate::job::S3Future;
 use crate::mirrors::{self, Mirrors};
 use crate::request::{Family, Filter, Steer, bucket_name, flag, no_such_job, required, split_id, visible};
 use crate::stored::StoredJobs;
+use crate::thin::Thinner;
 use crate::undo::api::UndoFamily;
 use crate::{batch, import, targets, undo};
 use esker_client::api::jobs::{DELIVERY, Job, JobPage, JobStatus, REPLICATION};
@@ -30,6 +31,7 @@ pub struct UserJobs {
     pub(crate) stored: StoredJobs,
     pub(crate) deliveries: Deliveries,
     pub(crate) mirrors: Mirrors,
+    pub(crate) thinner: Thinner,
     pub(crate) undo: UndoFamily,
     pub(crate) batch: BatchFamily,
     pub(crate) cluster: ClusterFamily,
@@ -57,6 +59,7 @@ impl JobApi for UserJobs {
         match call.row().area {
             Area::Targets => Box::pin(targets::answer(context, call, given, body)),
             Area::Mirrors => Box::pin(mirrors::api::answer(&self.mirrors, sender, call, given)),
+            Area::Thin => Box::pin(self.thinner.answer(call, given)),
             _ => Box::pin(self.answer_jobs(sender, call, given, body)),
         }
     }

@@ -37,6 +37,7 @@ mod stored;
 mod stripes;
 mod targets;
 mod telemetry;
+mod thin;
 mod undo;
 mod unfinished_buckets;
 mod usage;

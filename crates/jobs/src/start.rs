@@ -22,6 +22,7 @@ use crate::settings::JobSettings;
 use crate::snapshots::Snapshots;
 use crate::stored::StoredJobs;
 use crate::stripes::Stripes;
+use crate::thin::Thinner;
 use crate::undo::Undo;
 use crate::undo::api::UndoFamily;
 use crate::unfinished_buckets::UnfinishedBuckets;
@@ -35,6 +36,7 @@ use esker_env::Load;
 use esker_objects::Objects;
 use esker_objects::jobs::RemovalLog;
 use esker_rpc::{AdminApi, BlobStore, Proposer};
+use esker_s3::lifecycle::Calendar;
 use esker_types::GroupId;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -82,12 +84,15 @@ pub struct UserJobComponents {
     pub control: Option<Arc<dyn AdminApi>>,
     /// Slows bulk work down while clients write.
     pub load: Load,
+    /// How long the hours are that thinning counts.
+    pub calendar: Calendar,
 }
 
 impl Jobs {
     /// Starts to run this process's share of the jobs that act for users.
     pub fn start_for_users(&self, components: UserJobComponents) -> UserJobs {
-        let UserJobComponents { objects, local, removal_log, sources, sinks, control, load } = components;
+        let UserJobComponents { objects, local, removal_log, sources, sinks, control, load, calendar } =
+            components;
         self.share(Undo(Arc::clone(&objects)), load.clone());
         if let Some(local) = local {
             self.share(Batch::new(Arc::clone(&objects), local), load.clone());
@@ -97,7 +102,9 @@ impl Jobs {
         let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources, mirrors.clone(), control);
         self.share(stored.clone(), load.clone());
         self.share(deliveries.clone(), load.clone());
-        self.share(mirrors.clone(), load);
+        self.share(mirrors.clone(), load.clone());
+        let thinner = Thinner::new(Arc::clone(&objects), calendar, load.clone());
+        self.share(thinner.clone(), load);
         let (undo, batch) = (UndoFamily(objects.clone()), BatchFamily(objects.clone()));
         UserJobs {
             cluster: ClusterFamily(objects.clone()),
@@ -105,6 +112,7 @@ impl Jobs {
             stored,
             deliveries,
             mirrors,
+            thinner,
             undo,
             batch,
         }

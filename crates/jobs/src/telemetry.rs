@@ -12,6 +12,7 @@ const BY_TARGET_KIND: &[Label] =
 const BY_SCHEDULE_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
 const BY_MIRROR_STATE: &[Label] =
     &[label_of("state", &["filling", "following", "failing", "paused", "split"])];
+const BY_FORM: &[Label] = &[label_of("form", &["whole", "compressed", "delta"])];
 const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
 /// Sets the gauges that show the findings of the walk over the stripes.
@@ -40,6 +41,10 @@ esker_metric::catalogue! {
         "Bytes of unreferenced data that this node deleted as the leader");
     pub(crate) GARBAGE_DEFERRED_BLOBS = counter("esker_metadata_garbage_deferred_blobs_total",
         "Blobs of garbage that this node, as the leader, left to a node that was down to delete later");
+    pub(crate) THIN_REWRITES = counter("esker_thin_versions_rewritten_total",
+        "Versions that this node has stored in another form").by(BY_FORM);
+    pub(crate) THIN_FAILURES = counter("esker_thin_versions_failed_total",
+        "Versions that this node could not rewrite, because they are unreadable or damaged");
     pub(crate) LIFECYCLE_SEEN = counter("esker_lifecycle_versions_seen_total",
         "Versions that this node compared with lifecycle rules, as the leader");
     pub(crate) LIFECYCLE_REMOVED = counter("esker_lifecycle_versions_removed_total",

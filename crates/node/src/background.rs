@@ -136,7 +136,9 @@ pub fn start_user_jobs(
     let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
     let (removal_log, sources) = (gateway.removal_log(), Arc::new(HttpSources));
     let sinks = Arc::new(NetworkSinks(Arc::clone(&objects.clock)));
-    let components = UserJobComponents { objects, local, removal_log, sources, sinks, control, load };
+    let calendar = crate::clock::calendar();
+    let components =
+        UserJobComponents { objects, local, removal_log, sources, sinks, control, load, calendar };
     let jobs = Jobs::new(stop);
     gateway.serve_jobs(Arc::new(jobs.start_for_users(components)));
     // A gateway that stops waits for these tasks, among which are the removals that jobs have under way.

@@ -17,6 +17,7 @@ mod row;
 pub mod snapshots;
 mod table;
 pub mod targets;
+pub mod thin;
 mod time;
 pub mod trace;
 mod undo;

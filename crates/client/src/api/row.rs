@@ -43,12 +43,14 @@ pub struct Row {
 pub enum Area {
     /// The gateway or its node answers, even without a quorum.
     Cluster,
-    /// Jobs of every kind. The job runner answers this and the next two.
+    /// Jobs of every kind. The job runner answers this and the next three.
     Jobs,
     /// Destinations of events and replication.
     Targets,
     /// This cluster's mirrors.
     Mirrors,
+    /// Compression and deltas.
+    Thin,
     /// What other clusters' mirrors ask.
     MirrorSource,
 }

@@ -12,6 +12,7 @@ use super::mirrors::{Dismissed, Mirror, MirrorList, SourceBuckets};
 use super::row::Permission::{Any, ByResource, Root};
 use super::row::{Area, Input, Row};
 use super::targets::{Target, TargetCheck, TargetList};
+use super::thin::{Estimate, ThinList, ThinStatus};
 use super::trace::TracePage;
 use super::{AccountUsage, KeyList, KeyStep};
 use bytes::Bytes;
@@ -178,6 +179,21 @@ calls! {
         DismissWarnings: POST "Mirrors?action=dismiss" "bucket" -> Dismissed, Strict, Any(&[ManageMirrors]), Five;
         /// Deletes a mirror that is still filling.
         DiscardMirror: POST "Mirrors?action=discard" "bucket" -> Mirror, Strict, Any(&[ManageMirrors]), Five;
+    }
+    Thin {
+        /// Lists the buckets that have or had thin versions.
+        ListThin: GET "Thin?action=list" "" -> ThinList, Strict, Any(&[GetStatus, ThinBucket]), Six;
+        /// Shows a bucket's setting, and what its last pass found.
+        ShowThin: GET "Thin?action=show" "bucket" -> ThinStatus, Strict, Any(&[ThinBucket]), Six;
+        /// Samples some versions, and changes nothing. `after` is the last reply's `next`.
+        EstimateThin: GET "Thin?action=estimate" "bucket [prefix] [compress] [history] [allow-encrypted] [after]"
+            -> Estimate, Strict, Any(&[ThinBucket]), Six;
+        /// Replaces a bucket's setting. Each flag is `true` or `false`, and false if it is missing.
+        SetThin: POST "Thin?action=set" "bucket [compress] [history] [allow-encrypted]" -> ThinStatus, Strict, Any(&[ThinBucket]), Six;
+        /// Begins a pass that takes versions of any age.
+        RunThin: POST "Thin?action=run" "bucket" -> ThinStatus, Strict, Any(&[ThinBucket]), Six;
+        /// Turns thinning off, and begins a pass that makes every version whole.
+        ExpandThin: POST "Thin?action=expand" "bucket" -> ThinStatus, Strict, Any(&[ThinBucket]), Six;
     }
     MirrorSource {
         /// Answers another cluster's mirror, which needs `esker:MirrorBucket` for the bucket.

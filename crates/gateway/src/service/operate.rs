@@ -48,7 +48,7 @@ impl S3Service {
         let call = self.admit_call(&sender, route, selected, &query)?;
         match area {
             Area::Cluster => operator::answer(&self.core, self.control.as_deref(), call, query).await,
-            Area::Jobs | Area::Targets | Area::Mirrors => {
+            Area::Jobs | Area::Targets | Area::Mirrors | Area::Thin => {
                 let jobs = self.core.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
                 if sender.mfa_proof().is_some() {
                     self.core.throttle.mfa_code(&sender.caller.principal.user_id())?;
@@ -171,6 +171,8 @@ fn note_operation(route: &Row, is_change: bool, progress: &mut Progress) {
         (Area::Targets, true) => "ChangeTarget",
         (Area::Mirrors, false) => "ReadMirrors",
         (Area::Mirrors, true) => "ChangeMirror",
+        (Area::Thin, false) => "ReadThin",
+        (Area::Thin, true) => "ChangeThin",
         (Area::MirrorSource, _) => MIRROR_BUCKET,
     };
     // Metrics have no labels for the calls about the cluster.
@@ -195,7 +197,7 @@ fn audited_resource(area: Area, method: &Method, row: Option<&Row>, query: &Quer
             let name = query.get("name").filter(|name| is_target_name(name)).unwrap_or_default();
             Some(format!("{action} {name}").trim_end().to_owned())
         }
-        Area::Mirrors => Some(row?.describe(query)),
+        Area::Mirrors | Area::Thin => Some(row?.describe(query)),
         _ => None,
     }
 }

@@ -175,6 +175,7 @@ pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents
         sinks: Arc::new(Webhook::new(gateway, session.objects.clone())),
         control: Some(Arc::new(crate::scenarios::erasing::NextNode(gateway.plan.clone()))),
         load: Load::default(),
+        calendar: Default::default(),
     }
 }
 

@@ -159,6 +159,7 @@ impl World {
             sources: Arc::new(source.clone()),
             sinks: Arc::new(NetworkSinks(Arc::clone(&objects.clock))),
             load: Load::default(),
+            calendar: Default::default(),
         };
         gateway.serve_jobs(Arc::new(Jobs::new(&shutdown).start_for_users(components)));
         let listeners = Listeners { s3, console: Some(console), websites: None };

@@ -11,6 +11,7 @@ use super::empty::{Emptying, MFA, may_start};
 use super::{Kind, Prepared, Progress, Start, StepInput, Stored, StoredJobs};
 use crate::job::S3Future;
 use crate::request::{Steer, authorize_prefix, bucket_name, required};
+use crate::thin::Release;
 use esker_access::Action;
 use esker_client::api::erase::{ErasePlan, Holder, HolderKind};
 use esker_index::command::{ChangeSnapshots, SnapshotChange, StepEnd};
@@ -55,6 +56,8 @@ enum Stage {
     Survey,
     /// Only if nothing stays, which would otherwise become current again.
     Markers(Position),
+    /// Deltas that stay, or that other keys share, keep the bytes of their removed bases.
+    Bases(Pass, Release),
     Garbage(Pass),
     /// Collecting coded data makes its shards garbage of their own.
     Shards(Pass),
@@ -215,9 +218,8 @@ impl Erasing<'_> {
         let is_mirror = self.allowed.bucket()?.mirrored().is_some();
         let is_object = |version: &VersionEntry| version.record.object().is_some();
         let objects = &*self.jobs.objects;
-        let first_pass = |had_holders| {
-            Stage::Garbage(Pass { began_micros: objects.now().0, had_holders, ..Pass::default() })
-        };
+        let first_pass =
+            |had_holders| Stage::Bases(Pass { had_holders, ..Pass::default() }, Release::default());
         Ok(Some(match stage {
             Stage::Copies => {
                 self.report(|holder| holder.kind == HolderKind::Copy).await?;
@@ -255,6 +257,18 @@ impl Erasing<'_> {
             Stage::Markers(at) => {
                 let next = self.remove(&at, |version| !is_object(version)).await?;
                 next.map_or_else(|| first_pass(false), Stage::Markers)
+            }
+            Stage::Bases(pass, mut release) => {
+                if Box::pin(release.step(objects, self.selection.route.group)).await? {
+                    return Ok(Some(Stage::Bases(pass, release)));
+                }
+                if release.left > 0 {
+                    let name = format!("the bases of deltas that could not be rewritten ({})", release.left);
+                    let remedy =
+                        "They may have the data. See esker thin status, and erase again with --deleted.";
+                    self.failures.push((name, remedy.to_owned()));
+                }
+                Stage::Garbage(Pass { began_micros: objects.now().0, ..pass })
             }
             Stage::Garbage(mut pass) => {
                 let had_any = traces::collect_garbage(objects).await?;

@@ -1,0 +1,99 @@
+//! Frees the bases that no version uses any more, at once, for `esker erase` (thin 16).
+//!
+//! Nothing ties such a base to the key that it had. So this frees all of a group's, and its verdict rests on which are still there.
+
+use super::plan::{Forced, Rules};
+use super::step::{Cursor, Tally, Walker};
+use super::{VERSIONS_PER_PAGE, buckets_after};
+use esker_env::Load;
+use esker_index::query::{BaseEntry, ListBases};
+use esker_objects::Objects;
+use esker_objects::route::Route;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketId, GroupId, ManifestId, Sequence};
+use serde::{Deserialize, Serialize};
+
+/// Their ids are part of a job's cursor.
+const BASES_PER_PAGE: usize = 100;
+
+type Id = [u8; 16];
+
+/// Where the work stands. Pages of bases take turns with walks over the buckets.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Release {
+    /// The bases up to this one are done.
+    done: Option<Id>,
+    /// The unused ones of the next page, which are to be gone after the walk.
+    awaited: Vec<Id>,
+    /// The buckets up to this one have been walked.
+    walked: Option<u64>,
+    /// The bucket that is being walked, and the place in it.
+    at: Option<(u64, Cursor)>,
+    /// How many bases have outlasted their walk.
+    pub(crate) left: u64,
+}
+
+impl Release {
+    /// Takes one step. Returns whether there are more.
+    pub(crate) async fn step(&mut self, objects: &Objects, group: GroupId) -> Result<bool, S3Error> {
+        let id = |base: &BaseEntry| *base.manifest.as_bytes();
+        let bases = async |after: Option<Id>| {
+            let after = after.map(ManifestId::from_bytes);
+            objects.metadata.ask(group, ListBases { after, limit: BASES_PER_PAGE }).await
+        };
+        let Some(&last) = self.awaited.last() else {
+            let page = bases(self.done).await?;
+            self.awaited = page.iter().filter(|base| base.versions == 0).map(id).collect();
+            if self.awaited.is_empty() {
+                self.done = page.last().map(id);
+            }
+            return Ok(!page.is_empty());
+        };
+        if self.walk(objects, group).await? {
+            return Ok(true);
+        }
+        let mut after = self.done;
+        while after < Some(last) {
+            let page = bases(after).await?;
+            self.left += page.iter().filter(|base| self.awaited.contains(&id(base))).count() as u64;
+            after = Some(page.last().map_or(last, id));
+        }
+        *self = Release { done: Some(last), left: self.left, ..Release::default() };
+        Ok(true)
+    }
+
+    /// Rewrites the stranded deltas of one page. Returns false after the last bucket.
+    async fn walk(&mut self, objects: &Objects, group: GroupId) -> Result<bool, S3Error> {
+        let buckets = buckets_after(objects, group, self.walked.map(BucketId)).await?;
+        let Some(bucket) = buckets.first() else { return Ok(false) };
+        let (id, none) = (bucket.bucket.0, Sequence(0));
+        let walker = Walker {
+            objects,
+            bucket: &bucket.name,
+            route: Route { bucket: bucket.bucket, group },
+            prefix: "",
+            rules: Rules {
+                setting: bucket.record.setting,
+                judged: none,
+                ripe: none,
+                forced: Forced::Stranded,
+            },
+            limit: VERSIONS_PER_PAGE,
+            is_dry: false,
+            load: &Load::default(),
+        };
+        let after = self.at.clone().filter(|(walked, _)| *walked == id).map(|(_, after)| after);
+        let next = match bucket.is_filling {
+            true => Ok(None),
+            false => walker.step(after, &mut Tally::default()).await,
+        };
+        match next {
+            Ok(Some(next)) => self.at = Some((id, next)),
+            Ok(None) => (self.walked, self.at) = (Some(id), None),
+            // The bucket is gone, or has a new setting, which the next step reads.
+            Err(error) if matches!(error.code, ErrorCode::NoSuchBucket | ErrorCode::OperationAborted) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,232 @@
+//! Carries out the plan for a page of a bucket's versions.
+
+use super::plan::{Budget, History, Holding, Rules, Task};
+use crate::job::shorten;
+use crate::telemetry::{THIN_FAILURES, THIN_REWRITES};
+use esker_client::api::thin::Census;
+use esker_env::{Load, LoadLevel};
+use esker_index::query::{BaseState, Form, ListForms, StoredForm};
+use esker_objects::Objects;
+use esker_objects::rewrite::thin::{IndexedBase, Original, Rewrite, Rewriter, Seen, Shape};
+use esker_objects::route::{Route, no_such_bucket};
+use esker_rpc::Redundancy;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, Sequence};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+/// A step ends with the key at which it has taken on so many bytes.
+const STEP_BYTES: u64 = 256 << 20;
+const FAILURES_NAMED_MAX: usize = 10;
+const FAILURE_BYTES_MAX: usize = 256;
+
+/// The key and the sequence of the last version that was visited.
+pub(crate) type Cursor = (String, u64);
+
+/// What the steps of a pass have found.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Tally {
+    pub(crate) census: Census,
+    /// What the versions took before.
+    pub(crate) stored_before: u64,
+    /// Whether any version was passed over because it changed meanwhile.
+    pub(crate) has_missed: bool,
+}
+
+/// One bucket's versions, and what to do with them.
+#[derive(Clone, Copy)]
+pub(crate) struct Walker<'a> {
+    pub(crate) objects: &'a Objects,
+    pub(crate) bucket: &'a BucketName,
+    pub(crate) route: Route,
+    pub(crate) prefix: &'a str,
+    pub(crate) rules: Rules,
+    /// Most versions of a page, and so of one key that are planned together.
+    pub(crate) limit: usize,
+    /// Whether samples stand in for rewrites.
+    pub(crate) is_dry: bool,
+    pub(crate) load: &'a Load,
+}
+
+impl Walker<'_> {
+    /// Works on whole keys after the cursor. Returns where to continue; none at the end. It is safe to repeat.
+    pub(crate) async fn step(
+        self,
+        after: Option<Cursor>,
+        tally: &mut Tally,
+    ) -> Result<Option<Cursor>, S3Error> {
+        let after = after.map(|(key, sequence)| (key, Sequence(sequence)));
+        let query =
+            ListForms { bucket: self.route.bucket, prefix: self.prefix.to_owned(), after, limit: self.limit };
+        let page = self.objects.metadata.ask(self.route.group, query).await?;
+        let page = page.ok_or_else(|| no_such_bucket(self.bucket))?;
+        let mut keys = page.forms.chunk_by(|one, next| one.key == next.key).peekable();
+        let mut taken = 0;
+        while let Some(forms) = keys.next() {
+            taken += self.key(forms, tally).await?;
+            if taken >= STEP_BYTES && keys.peek().is_some() {
+                return Ok(Some((forms[0].key.to_string(), 0)));
+            }
+        }
+        Ok(page.next.map(|(key, sequence)| (key, sequence.0)))
+    }
+
+    /// Returns the size of the versions that it has worked on.
+    async fn key(self, forms: &[StoredForm], tally: &mut Tally) -> Result<u64, S3Error> {
+        let (Walker { objects, bucket, route, .. }, key) = (self, &forms[0].key);
+        let (mut history, mut before, mut taken) = (History::new(forms, self.rules), Census::default(), 0);
+        history.count(&mut before);
+        tally.stored_before += before.stored_bytes();
+        let rewriter = Rewriter { objects, bucket, route, key };
+        let mut worker = Worker { rewriter, is_dry: self.is_dry, base: None };
+        for at in 0..history.holdings.len() {
+            let Some(task) = history.task(at) else { continue };
+            let (holding, began) = (&history.holdings[at], Instant::now());
+            let count = holding.sequences.len() as u64;
+            taken += holding.newest.size;
+            match Box::pin(worker.attempt(holding, task)).await {
+                Ok((Rewrite::Done(manifest, stored), form)) => {
+                    history.replace(at, (manifest, stored), form);
+                    tally.census.rewritten += count;
+                }
+                Ok((Rewrite::TooLong, _)) => {}
+                Ok((Rewrite::Outdated, _)) => tally.has_missed = true,
+                Err(error) if !is_damage(&error) => return Err(error),
+                // The data of a version that was removed meanwhile is missing, too.
+                Err(_) if worker.is_outdated([Some(holding.seen()), task.base]).await? => {
+                    tally.has_missed = true
+                }
+                Err(_) => {
+                    let mut name = format!("{key} (version {})", holding.newest.id);
+                    tracing::warn!(%bucket, version = ?name, "a version can't be rewritten: it is unreadable or damaged");
+                    metrics::counter!(THIN_FAILURES).increment(count);
+                    shorten(&mut name, FAILURE_BYTES_MAX);
+                    tally.census.failed += count;
+                    tally.census.failures.push(name);
+                    tally.census.failures.truncate(FAILURES_NAMED_MAX);
+                    history.fail(at);
+                }
+            }
+            // One key can take hours, and the runner rests only between steps.
+            let level = self.load.request_level();
+            if level > LoadLevel::IDLE {
+                sleep(level.rest(began.elapsed())).await;
+            }
+        }
+        history.count(&mut tally.census);
+        Ok(taken)
+    }
+}
+
+/// Whether the error concerns one version's data, and so must not stop the pass.
+fn is_damage(error: &S3Error) -> bool {
+    matches!(error.code, ErrorCode::InternalError | ErrorCode::DataLost)
+}
+
+/// Rewrites the versions of one key.
+struct Worker<'a> {
+    rewriter: Rewriter<'a>,
+    is_dry: bool,
+    /// The base that was read last; none inside if it is unusable.
+    base: Option<(Seen, Option<IndexedBase>)>,
+}
+
+impl Worker<'_> {
+    /// Tries a delta, then compression, and then whole data, as far as the task allows.
+    async fn attempt(&mut self, holding: &Holding, task: Task) -> Result<(Rewrite, Form), S3Error> {
+        let (rewriter, now) = (self.rewriter, holding.newest.form);
+        let Some(original) = rewriter.original(holding.seen()).await? else {
+            return Ok((Rewrite::Outdated, now));
+        };
+        let budget = Budget::of(holding, task, self.redundancy().await?);
+        let compressed = match now {
+            Form::Compressed => holding.newest.stored,
+            _ if task.may_compress || task.base.is_some() => {
+                rewriter.sample(&original, Shape::Compressed).await?
+            }
+            _ => holding.newest.size,
+        };
+        if let Some(seen) = task.base {
+            self.read_base(seen).await?;
+        }
+        if let Some((seen, Some(base))) = self.base.as_ref().filter(|(seen, _)| Some(*seen) == task.base) {
+            let (shape, fits) = (Shape::Delta(base), |length| budget.suits_delta(length, compressed));
+            let sampled = rewriter.sample(&original, shape).await?;
+            let outcome = self.rewrite(holding, &original, (shape, sampled), &fits).await?;
+            if outcome != Rewrite::TooLong {
+                let version = Some(seen.sequence);
+                return Ok((
+                    outcome,
+                    Form::Delta(BaseState { manifest: seen.manifest, version, stored: 0, deltas: 0 }),
+                ));
+            }
+        }
+        if task.may_compress {
+            let fits = |length| budget.saves(length);
+            let outcome = self.rewrite(holding, &original, (Shape::Compressed, compressed), &fits).await?;
+            if outcome != Rewrite::TooLong {
+                return Ok((outcome, Form::Compressed));
+            }
+        }
+        let whole = (Shape::Whole, holding.newest.size);
+        Ok((self.rewrite(holding, &original, whole, &|_| task.is_forced).await?, Form::Whole))
+    }
+
+    /// Rewrites a holding if the sampled length fits, and then the real one.
+    async fn rewrite(
+        &self,
+        holding: &Holding,
+        original: &Original,
+        (shape, sampled): (Shape<'_>, u64),
+        fits: &(dyn Fn(u64) -> bool + Sync),
+    ) -> Result<Rewrite, S3Error> {
+        if !fits(sampled) {
+            return Ok(Rewrite::TooLong);
+        }
+        if self.is_dry {
+            return Ok(Rewrite::Done(holding.newest.manifest, sampled));
+        }
+        let outcome = Box::pin(self.rewriter.rewrite(original, &holding.sequences, shape, fits)).await?;
+        if let Rewrite::Done(..) = outcome {
+            let form = match shape {
+                Shape::Whole => "whole",
+                Shape::Compressed => "compressed",
+                Shape::Delta(_) => "delta",
+            };
+            metrics::counter!(THIN_REWRITES, "form" => form).increment(holding.sequences.len() as u64);
+        }
+        Ok(outcome)
+    }
+
+    /// A base that is gone or damaged must not keep others from standing alone.
+    async fn read_base(&mut self, seen: Seen) -> Result<(), S3Error> {
+        if self.base.as_ref().is_some_and(|(known, _)| *known == seen) {
+            return Ok(());
+        }
+        self.base = None;
+        let read = async {
+            let Some(original) = self.rewriter.original(seen).await? else { return Ok(None) };
+            self.rewriter.index(original).await.map(Some)
+        };
+        let base = read.await.or_else(|error| if is_damage(&error) { Ok(None) } else { Err(error) })?;
+        self.base = Some((seen, base));
+        Ok(())
+    }
+
+    async fn is_outdated(&self, versions: [Option<Seen>; 2]) -> Result<bool, S3Error> {
+        for seen in versions.into_iter().flatten() {
+            match self.rewriter.original(seen).await {
+                Ok(None) => return Ok(true),
+                Err(error) if !is_damage(&error) => return Err(error),
+                Ok(Some(_)) | Err(_) => {}
+            }
+        }
+        Ok(false)
+    }
+
+    async fn redundancy(&self) -> Result<Redundancy, S3Error> {
+        let found = self.rewriter.objects.blobs().redundancy().await;
+        found.map_err(|error| S3Error::message(ErrorCode::ServiceUnavailable, error.to_string()))
+    }
+}
