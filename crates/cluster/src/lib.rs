@@ -7,6 +7,7 @@
 //! of storage nodes. What a process keeps in memory only saves time, so losing it never loses data.
 
 pub mod background;
+mod bases;
 mod damage;
 mod deadline;
 mod delete;
@@ -35,6 +36,7 @@ mod view;
 mod wake_up;
 mod write;
 
+pub use bases::Bases;
 pub use damage::{Damage, DamageSink};
 pub use health::{Health, HealthOptions};
 pub use heirs::IndexCandidate;

@@ -150,6 +150,8 @@ fn background_settings(settings: &Settings) -> BackgroundSettings {
         owns_gauges: settings.cluster.disk_node.is_none(),
         move_bytes_per_second: NonZeroU64::new(settings.cluster.move_bytes_per_second)
             .unwrap_or(NonZeroU64::MIN),
+        scrub_bytes_per_second: NonZeroU64::new(settings.maintenance_bytes_per_second)
+            .unwrap_or(NonZeroU64::MIN),
         orphan_age: settings.orphan_age,
         ..BackgroundSettings::default()
     }

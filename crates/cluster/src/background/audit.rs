@@ -108,6 +108,9 @@ impl Recovery {
                 context.request_walk().await?;
             }
             *self = Recovery { loss: Some(loss), compared: BTreeSet::new() };
+            context
+                .pull_bases(&view, &placement_tasks::recoveries(&view, context.node).into_keys().collect())
+                .await;
         }
         let mut plan = placement_tasks::recoveries(&view, context.node);
         plan.retain(|group, _| !self.compared.contains(group));

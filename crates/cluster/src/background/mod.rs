@@ -7,6 +7,7 @@
 //! in the crate `jobs`.
 
 mod audit;
+mod bases;
 mod coding;
 mod counters;
 mod damage_repair;
@@ -176,6 +177,7 @@ impl Background {
             repair,
             damage_repair,
             audit,
+            bases,
             orphans,
             unreadable,
             coding,
@@ -188,6 +190,7 @@ impl Background {
         self.spawn(stop, async move { repair::run(&repair).await });
         self.spawn(stop, async move { damage_repair::run(&damage_repair, damage).await });
         self.spawn(stop, async move { audit::run(&audit).await });
+        self.spawn(stop, async move { bases::scrub(&bases).await });
         self.spawn(stop, async move { orphans::run(&orphans).await });
         self.spawn(stop, async move { unreadable::run(&unreadable).await });
         self.spawn(stop, async move { coding::run(&coding).await });

@@ -22,6 +22,8 @@ pub(super) async fn run(context: &TaskContext) {
     let mut schedule = Schedule::default();
     // The groups that take room here. The leader must not make the node shed others for those that only await a sweep.
     let mut kept = BTreeSet::new();
+    // The groups that it is joining in place of a lost node, and whose bases it has fetched.
+    let mut replacing = BTreeSet::new();
     loop {
         let Some(view) = wake_up.view() else {
             wake_up.changed().await;
@@ -34,6 +36,15 @@ pub(super) async fn run(context: &TaskContext) {
         schedule.keep_only(&foreign);
         // What a node has already counts towards a finished copy. So one that lost data gets it back before it copies.
         let is_lacking = context.losses.pending().borrow().is_some();
+        if !is_lacking {
+            let lacks_node = |group: &PlacementGroup| {
+                view.placement(*group)
+                    .is_some_and(|state| state.replicas.iter().any(|it| view.present(*it).is_none()))
+            };
+            let now: BTreeSet<_> = joins.keys().copied().filter(lacks_node).collect();
+            context.pull_bases(&view, &(&now - &replacing)).await;
+            replacing = now;
+        }
         let has_joined = !joins.is_empty()
             && !is_lacking
             && join(context, &joins).await.unwrap_or_else(|error| {

@@ -181,7 +181,7 @@ impl TaskContext {
 
     /// Whether this node may fetch a blob. It joins no group at the cost of its clients' last room: the leader knows the size of
     /// groups only roughly, and sends the move elsewhere once it sees the node so full.
-    async fn has_room_for(&self, view: &ClusterView, blob: BlobId) -> bool {
+    pub(super) async fn has_room_for(&self, view: &ClusterView, blob: BlobId) -> bool {
         let Ok(usage) = self.local.usage().await else { return true };
         let other_sharers = self.liveness.of(self.node).map_or(0, |own| own.counted_sharers);
         let Some(room) = crate::room::of(&usage, other_sharers) else { return true };

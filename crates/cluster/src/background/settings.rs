@@ -8,13 +8,15 @@ use std::time::Duration;
 pub struct BackgroundSettings {
     /// How many bytes this node may copy each second.
     pub move_bytes_per_second: NonZeroU64,
+    /// How many it may read each second to scrub the bases of deltas.
+    pub scrub_bytes_per_second: NonZeroU64,
     /// How long a task waits after an error.
     pub retry: Duration,
     /// How often this node looks for late replicas to repair.
     pub repair_interval: Duration,
     /// How long it waits before it tries again what it could not repair or clean up, and looks for deletions that it missed.
     pub repair_retry: Duration,
-    /// How often this node compares all its placement groups with its peers. The first time is at its start.
+    /// How often this node compares all its placement groups with its peers, first at its start, and scrubs the bases of deltas.
     pub audit_interval: Duration,
     /// How often this node looks for misplaced blobs. The first time is at its start, and it also looks after each move.
     pub misplaced_interval: Duration,
@@ -35,6 +37,7 @@ impl Default for BackgroundSettings {
     fn default() -> BackgroundSettings {
         BackgroundSettings {
             move_bytes_per_second: MOVE_BYTES_PER_SECOND,
+            scrub_bytes_per_second: MOVE_BYTES_PER_SECOND,
             retry: Duration::from_secs(1),
             repair_interval: Duration::from_secs(2),
             repair_retry: Duration::from_secs(30),

@@ -8,16 +8,27 @@ use super::schedule::{self, NEVER};
 use super::situation::Situation;
 use super::{Stripes, dispatch};
 use crate::telemetry::{self, STRIPE_CHANGE_FAILURES_TOTAL, STRIPE_CHANGES_TOTAL, WALKS_TOTAL};
-use esker_cluster::Interrupted;
 use esker_cluster::background::report_unreadable;
 use esker_cluster::stripe::{Census, CensusPage, CheckedStripe, Presence, WalkReport};
+use esker_cluster::{Bases, Interrupted};
 use esker_index::command::PutReport;
 use esker_index::query::GetLoss;
 use esker_index::records::{LossState, ReportSource};
 use esker_rpc::{StripeOutcome, StripePurpose, StripeTask};
 use esker_types::{BlobId, DataId, GroupId, Timestamp};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
+
+/// Bases beyond so many data ids are repaired like any other data.
+const BASES_MAX: usize = 1 << 20;
+
+/// The order of changes: by urgency, and among equally urgent repairs the bases of deltas first (thin 22).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    urgency: Urgency,
+    yields_to_bases: bool,
+}
 
 /// A walk under way.
 pub(super) struct Walk<'a> {
@@ -36,16 +47,18 @@ pub(super) struct Walk<'a> {
     has_repaired: bool,
     /// The data that was last found lost, and whether an operator has accepted that.
     last_loss: Option<(DataId, bool)>,
+    /// The data of the bases, once there is something to repair.
+    bases: Option<BTreeSet<DataId>>,
 }
 
 /// One pass through all rows.
 #[derive(Default)]
 struct Pass {
     /// It makes the changes that are at least this urgent. None for the survey, which changes nothing.
-    limit: Option<Urgency>,
+    limit: Option<Rank>,
     findings: Findings,
     /// The most urgent change that it left for another pass.
-    next: Option<Urgency>,
+    next: Option<Rank>,
     is_unbalanced: bool,
     /// Time spent on waves of tasks that changed something.
     progress_time: Duration,
@@ -74,6 +87,7 @@ impl<'a> Walk<'a> {
             work_time: Duration::ZERO,
             has_repaired: false,
             last_loss: None,
+            bases: None,
         }
     }
 
@@ -97,8 +111,22 @@ impl<'a> Walk<'a> {
             if limit.is_none() {
                 return self.finish(&pass).await;
             }
+            if self.bases.is_none() && matches!(limit, Some(Rank { urgency: Urgency::Repair { .. }, .. })) {
+                self.bases = Some(self.list_bases().await);
+            }
             self.publish().await?;
         }
+    }
+
+    async fn list_bases(&self) -> BTreeSet<DataId> {
+        let groups = self.job.views.latest().map(|view| view.raft_groups().open()).unwrap_or_default();
+        let (mut bases, mut data) = (Bases::of(&self.job.census.proposer, groups), BTreeSet::new());
+        while data.len() < BASES_MAX
+            && let Some(page) = bases.next_page().await
+        {
+            data.extend(page.iter().map(|extent| extent.data));
+        }
+        data
     }
 
     async fn finish(&mut self, last: &Pass) -> Result<(), Interrupted> {
@@ -123,7 +151,7 @@ impl<'a> Walk<'a> {
     }
 
     /// None if it was interrupted.
-    async fn pass(&mut self, limit: Option<Urgency>) -> Result<Option<Pass>, Interrupted> {
+    async fn pass(&mut self, limit: Option<Rank>) -> Result<Option<Pass>, Interrupted> {
         let mut pass = Pass { limit, ..Pass::default() };
         let (mut after, mut rows) = (None, Census::PAGE_MAX);
         // The health that all pages so far were checked in, or 0 if it has changed.
@@ -201,7 +229,9 @@ impl<'a> Walk<'a> {
         let (mut chosen, mut tasks, mut last, mut handled) = (Vec::new(), Vec::new(), page.last, 0);
         for stripe in page.stripes {
             handled += 1;
-            match pass.select(situation, planner, &stripe) {
+            let yields =
+                self.bases.as_ref().is_some_and(|it| !it.is_empty() && !it.contains(&stripe.blob.data));
+            match pass.select(situation, planner, &stripe, yields) {
                 Some(task) => {
                     planner.book(&task);
                     chosen.push(stripe);
@@ -323,6 +353,7 @@ impl Pass {
         situation: &Situation,
         planner: &Planner<'_>,
         stripe: &CheckedStripe,
+        yields_to_bases: bool,
     ) -> Option<StripeTask> {
         // A node that is known to be down starts a walk when it returns. One that only missed this call does not.
         let mut shards = stripe.row.shards.iter().zip(&stripe.shards);
@@ -333,12 +364,14 @@ impl Pass {
             Plan::Blocked => self.is_blocked = true,
             Plan::Change(urgency, task) => {
                 self.is_unbalanced |= urgency >= Urgency::Balance;
+                let yields_to_bases = yields_to_bases && matches!(urgency, Urgency::Repair { .. });
+                let rank = Rank { urgency, yields_to_bases };
                 if planner.is_paused(urgency) {
                     self.is_paused = true;
-                } else if Some(urgency) <= self.limit {
+                } else if Some(rank) <= self.limit {
                     return Some(task);
                 } else {
-                    self.next = Some(self.next.map_or(urgency, |next| next.min(urgency)));
+                    self.next = Some(self.next.map_or(rank, |next| next.min(rank)));
                 }
             }
         }

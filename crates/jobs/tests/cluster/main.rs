@@ -2,6 +2,7 @@
 
 #![allow(missing_docs, unreachable_pub, clippy::unwrap_used, clippy::needless_pass_by_value)]
 
+mod bases;
 mod cleaning;
 mod coded_uploads;
 mod coding;

@@ -5,10 +5,14 @@ use super::world::Wires;
 use super::{TokioClock, bytes_of};
 use esker_cluster::{ErasureMemory, ReplicatedStore};
 use esker_env::{Clock, OsRandom, Random, SeededRandom};
-use esker_index::command::{ActivateBucket, DeleteObject, NewData, PutObject, PutVersioning, StoredData};
+use esker_index::command::{
+    ActivateBucket, ChangeThinning, DeleteObject, NewBase, NewData, NewForm, PutObject, PutVersioning,
+    RewriteVersions, StoredData, ThinningChange,
+};
 use esker_index::outcome::{Done, Written};
 use esker_index::query::{GetPastVersion, GetUsage, UsageReport};
 use esker_index::records::Attachments;
+use esker_index::records::ThinSetting;
 use esker_rpc::testing::sample;
 use esker_rpc::{BlobInfo, BlobStore, PutHint, StorageError};
 use esker_types::{
@@ -111,6 +115,28 @@ impl Client {
     /// Writes a version that needs no storage node, and removes it for good.
     pub fn write_and_remove(&self) {
         self.remove(self.commit("removed/key", 4, NewData::Inline(bytes::Bytes::from_static(b"gone"))));
+    }
+
+    /// Makes an upload the base of a delta, whose own data no node has.
+    pub fn make_base(&self, base: DataId) {
+        self.index.raise_level(FormatLevel::Six);
+        let setting = ThinSetting { history: true, ..ThinSetting::default() };
+        let change = ThinningChange::Set { revision: 0, setting, progress: String::new() };
+        self.index.apply(GroupId::DIRECTORY, ChangeThinning { bucket: BUCKET, change }.into()).unwrap();
+        let [whole, thin] =
+            [(); 2].map(|()| DataId::new(base.millis(), GroupId::DIRECTORY, self.random.u64()));
+        let version = self.commit(&base.to_string(), 100, NewData::Stored(StoredData::complete(whole)));
+        let sequence = self.acknowledged.lock().unwrap()[&base].written.sequence;
+        let rewrite = RewriteVersions {
+            target: sample::target(BUCKET, version.key.as_str()),
+            sequences: vec![version.written.sequence],
+            seen: whole.manifest(),
+            form: NewForm::Delta(NewBase { sequence, seen: base.manifest(), key: None }),
+            data: StoredData::complete(thin),
+            length: 10,
+            salt: None,
+        };
+        self.index.apply(GroupId::DIRECTORY, rewrite.into()).unwrap();
     }
 
     /// Uploads so many small objects, one after the other; all must succeed.

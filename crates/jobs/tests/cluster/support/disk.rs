@@ -20,6 +20,8 @@ const PIECE_BYTES: usize = 256 << 10;
 /// So few that lists have many pages, and filtered ones empty pages.
 const LOOKED_AT_FOR_A_PAGE: usize = 50;
 
+static TURNS: AtomicU64 = AtomicU64::new(0);
+
 #[derive(Default, Debug)]
 struct Held {
     rotten: BTreeSet<BlobId>,
@@ -29,6 +31,8 @@ struct Held {
     stranded: BTreeSet<BlobId>,
     /// The times in the names of the blobs that were stored since somebody last asked.
     arrivals: Vec<u64>,
+    /// When each blob was last stored, by a count that all disks share.
+    turns: std::collections::BTreeMap<BlobId, u64>,
 }
 
 #[derive(Default, Debug)]
@@ -57,6 +61,11 @@ pub struct Disk {
 }
 
 impl Disk {
+    /// Orders the blobs of all disks by when they were last stored.
+    pub fn turn_of(&self, blob: BlobId) -> u64 {
+        self.held.lock().unwrap().turns[&blob]
+    }
+
     /// Whether others can reach it.
     pub fn set_cut_off(&self, cut_off: bool) {
         self.cut_off.store(cut_off, Ordering::SeqCst);
@@ -191,6 +200,7 @@ impl Disk {
         let length = self.memory.commit(blob, kind, bytes)?;
         let mut held = self.held.lock().unwrap();
         held.arrivals.push(blob.data.millis());
+        held.turns.insert(blob, TURNS.fetch_add(1, Ordering::SeqCst));
         held.rotten.remove(&blob);
         Ok(length)
     }
