@@ -77,6 +77,8 @@ pub(crate) struct Writer {
     pub(crate) nodes: Arc<StorageNodes>,
     /// One permit for each write whose late replicas may continue.
     pub(crate) lingering: Arc<Semaphore>,
+    /// Whether a lost node counts as late, for a caller that must not make do with fewer replicas (thin 4).
+    pub(crate) reports_departed: bool,
 }
 
 impl Writer {
@@ -99,7 +101,7 @@ impl Writer {
         }
         let mut stored = attempt.run(body).await?;
         // A departed node needs no repair: the node that takes its place copies everything.
-        stored.late.retain(|node| view.present(*node).is_some());
+        stored.late.retain(|node| self.reports_departed || view.present(*node).is_some());
         Ok(stored)
     }
 }

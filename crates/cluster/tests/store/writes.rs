@@ -265,6 +265,16 @@ async fn lost_nodes_are_not_asked_and_too_few_others_fail_at_once() {
     assert_eq!(begun.elapsed(), Duration::ZERO);
 }
 
+// thin 4
+#[tokio::test(start_paused = true)]
+async fn a_lost_node_is_late_for_a_put_that_awaits_all_replicas() {
+    let world = World::new(3).await;
+    world.topology.change(|topology| topology.nodes[1].1.state = NodeState::Lost);
+    world.views.refresh().await.unwrap();
+    let hint = PutHint { awaits_all: true, ..PutHint::default() };
+    assert_eq!(world.store.put(blob(1), hint, body(&content(blob(1), LENGTH))).await, stored(&[2]));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_put_waits_for_the_first_placement_for_a_while() {
     let world = World::start(3, Vec::new(), StoreOptions::default());
