@@ -15,6 +15,8 @@ use std::time::Duration;
 /// A base can lose its last version without a change of the bucket, when a snapshot expires. So a bucket with thin versions is
 /// visited at least once in so many intervals (thin 16).
 const INTERVALS_MAX: u32 = 12;
+/// No node takes the job of a filling bucket, so none records this obstacle.
+const FILLING: &str = "An import, a fork or a mirror is still filling the bucket.";
 
 /// The state of a bucket's job.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -31,7 +33,7 @@ pub(super) struct Progress {
     judged: u64,
     /// The bucket's count of arrivals when the last finished pass began.
     arrivals: u64,
-    /// Whether the last pass's census may be outdated for lack of thin versions that a dropped pass made.
+    /// Whether there may be thin versions that the last census lacks, because a pass was dropped or has missed some.
     is_unsurveyed: bool,
 }
 
@@ -90,6 +92,7 @@ impl Progress {
 
     pub(super) fn status(&self, bucket: &Thinning) -> ThinStatus {
         let setting = bucket.record.setting;
+        let awaits_filling = bucket.is_filling && self.running.is_some();
         ThinStatus {
             bucket: bucket.name.to_string(),
             setting: ThinSetting {
@@ -98,7 +101,7 @@ impl Progress {
                 allow_encrypted: setting.allow_encrypted,
             },
             running: self.running.as_ref().map(Running::shown),
-            obstacle: self.obstacle.clone(),
+            obstacle: awaits_filling.then(|| FILLING.to_owned()).or_else(|| self.obstacle.clone()),
             last: self.last.clone(),
         }
     }

@@ -1,3 +1,5 @@
+//! When passes are due, and which changes they take.
+
 use super::*;
 use esker_index::records::ThinningRecord;
 use esker_types::{BucketId, BucketName};
@@ -86,4 +88,15 @@ fn an_expansion_repeats_until_no_copy_can_have_escaped_it() {
     progress.advance(None, tally, &bucket, at(3));
     let status = progress.status(&bucket);
     assert_eq!((status.running, status.last.map(|last| last.census.rewritten)), (None, Some(4)));
+}
+
+#[test]
+fn a_pass_that_waits_for_a_filling_bucket_says_so() {
+    let (mut bucket, mut progress) = turned_on();
+    bucket.is_filling = true;
+    assert_eq!(progress.status(&bucket).obstacle, None);
+    progress.begin(Goal::Run, &bucket, at(1));
+    assert_eq!(progress.status(&bucket).obstacle.as_deref(), Some(FILLING));
+    bucket.is_filling = false;
+    assert_eq!(progress.status(&bucket).obstacle, None);
 }
