@@ -740,3 +740,17 @@ groups:
         annotations:
           summary: "The status of {{ $labels.job }} reports erase_paused"
           description: "A job that erases a key has paused, and the key's bytes may still be in the nodes' files. `esker job show ID` says why. Mend that, and run `esker job resume ID`."
+      - alert: EskerWarning
+        expr: max by (job) (esker_cluster_findings{kind="thin_blocked"}) > 0
+        for: 1h
+        labels: {severity: warning, kind: thin_blocked}
+        annotations:
+          summary: "The status of {{ $labels.job }} reports thin_blocked"
+          description: "A pass over a bucket's versions can't go on. Meanwhile it saves no space, and deleted bases of deltas stay on disk. `esker thin status BUCKET` says why. Mend that, and the pass continues by itself."
+      - alert: EskerWarning
+        expr: max by (job) (esker_cluster_findings{kind="thin_incomplete"}) > 0
+        for: 1h
+        labels: {severity: warning, kind: thin_incomplete}
+        annotations:
+          summary: "The status of {{ $labels.job }} reports thin_incomplete"
+          description: "A pass over a bucket's versions could not read some of them, or found them damaged. It left them as they were. `esker thin status BUCKET` and the log name them. Restore or delete them, then run `esker thin run BUCKET`."

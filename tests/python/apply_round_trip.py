@@ -92,7 +92,7 @@ def full(**bucket):
     rule = OFF | {"Priority": 2, "Filter": {"And": {"Prefix": "r/", "Tags": TAGS}}, "DeleteMarkerReplication": OFF}
     rule |= {"ExistingObjectReplication": ON, "SourceSelectionCriteria": {"SseKmsEncryptedObjects": OFF}}
     replicate("full", rule | {"Destination": {"Bucket": "arn:aws:s3:::plain", "StorageClass": "STANDARD_IA"}})
-    for line in ["bucket quota full 5GB", "history full --days 90", "lifecycle pause full"]:
+    for line in ["bucket quota full 5GB", "history full --days 90", "lifecycle pause full", "thin set full --history"]:
         esker(line)
     ROOT.ok("POST", "/full?action=schedule&count=7&esker-snapshots=&every=86400&lock=3600&name=daily")
 
@@ -174,6 +174,7 @@ for line in [
     'quota = "5GB"',
     "history_days = 90",
     "lifecycle_paused = true",
+    "thin = { history = true }",
     'snapshots.daily = { every = "1d", count = 7, lock = "1h" }',
     'format = "minio"',
     'ca = "-----BEGIN CERTIFICATE',

@@ -31,6 +31,7 @@ mod report;
 mod snapshots;
 mod targets;
 pub mod terminal;
+mod thin;
 mod trace;
 mod undo;
 mod usage;
@@ -126,6 +127,9 @@ pub enum Command {
     /// Erases a key or a folder for good, also from snapshots and from the nodes' files
     #[command(after_help = erase::HELP)]
     Erase(Box<Invocation<erase::Erase>>),
+    /// Compresses a bucket's versions, and stores old ones as deltas
+    #[command(after_help = thin::HELP)]
+    Thin(Box<Group<thin::ThinCommand>>),
     /// Prints the requests of all gateways as they happen, with the reason of each refusal
     #[command(after_help = trace::HELP)]
     Trace(Box<Invocation<trace::Trace>>),
@@ -155,6 +159,7 @@ impl Command {
             Command::Queue(given) => finish(given.dispatch(host, queues::run)),
             Command::Snapshot(given) => finish(given.dispatch(host, snapshots::run)),
             Command::Mirror(given) => finish(given.dispatch(host, mirror::run)),
+            Command::Thin(given) => finish(given.dispatch(host, thin::run)),
             Command::Fork(given) => finish(given.run(host, snapshots::run_fork)),
             Command::Changes(given) => finish(given.run(host, changes::run)),
             Command::Erase(given) => finish(given.run(host, erase::run)),

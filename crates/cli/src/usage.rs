@@ -4,13 +4,15 @@ use crate::context::Context;
 use crate::format::{align_right, bytes, table};
 use crate::location::{LOCATION, Location};
 use crate::report::{Format, Report};
-use crate::{Error, terminal};
+use crate::{Error, terminal, thin};
 use clap::Args;
+use esker_client::api::thin::Pass;
 use esker_client::api::{AccountUsage, BucketQuota, BucketUsage, Call, Held, HeldByKind};
 use esker_client::{Client, Method, Request};
 use esker_s3::printable::printable;
 use futures::{StreamExt as _, stream};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// How many buckets are asked about at once.
 const REQUESTS_MAX: usize = 16;
@@ -25,7 +27,7 @@ pub(crate) struct Usage {
 /// Carries out `esker usage`.
 pub(crate) async fn run(cx: &Context, given: Usage) -> Result<Report, Error> {
     let Some(Location { bucket, prefix }) = given.location else {
-        return all(&cx.client, cx.format, terminal::print).await;
+        return all(&cx.client, cx.format, &thinned(&cx.client).await, terminal::print).await;
     };
     if prefix.strip_suffix('/').unwrap_or(&prefix).contains('/') {
         return Err(Error::Usage(
@@ -34,7 +36,27 @@ pub(crate) async fn run(cx: &Context, given: Usage) -> Result<Report, Error> {
     }
     let mut usage = of(&cx.client, &bucket).await?;
     usage.prefixes.retain(|folder| folder.prefix.starts_with(&prefix));
-    Ok(Report::new(folders(&bucket, &usage), &document(&bucket, &usage)))
+    let (mut text, mut document) = (folders(&bucket, &usage), document(&bucket, &usage));
+    if let Some(pass) = thinned(&cx.client).await.get(&bucket) {
+        text += &thin_line(pass);
+        document["thin"] = thin_member(pass);
+    }
+    Ok(Report::new(text, &document))
+}
+
+/// The last pass of each bucket that has thin versions, if the caller may know.
+async fn thinned(client: &Client) -> BTreeMap<String, Pass> {
+    let all = thin::survey(client).await.unwrap_or_default().into_iter();
+    let passes = all.filter_map(|status| Some((status.bucket, status.last?)));
+    passes.filter(|(_, last)| last.census.thin_count() > 0).collect()
+}
+
+fn thin_line(pass: &Pass) -> String {
+    format!("with thin versions: {}\n", thin::sizes(pass))
+}
+
+fn thin_member(Pass { census, updated, .. }: &Pass) -> Value {
+    json!({ "logical_bytes": census.logical_bytes(), "stored_bytes": census.stored_bytes(), "as_of": updated })
 }
 
 /// What a bucket holds.
@@ -68,6 +90,7 @@ fn cells(held: &HeldByKind) -> Vec<String> {
 async fn all(
     client: &Client,
     format: Format,
+    thinned: &BTreeMap<String, Pass>,
     mut print: impl FnMut(&str) -> Result<(), Error>,
 ) -> Result<Report, Error> {
     let buckets = client.buckets().await?;
@@ -93,6 +116,7 @@ async fn all(
             Ok(usage) if format == Format::Text => {
                 print(&line(name, &cells(&usage.total), &quota(&usage)))?;
                 kept(&usage).map_or(Ok(()), |kept| print(&format!("  {kept}")))?;
+                thinned.get(name).map_or(Ok(()), |pass| print(&format!("  {}", thin_line(pass))))?;
             }
             Ok(usage) => {
                 let mut totals = json!(usage.total);
@@ -104,6 +128,9 @@ async fn all(
                 }
                 if let Some(kept) = usage.mirrors {
                     totals["mirrors"] = json!(kept);
+                }
+                if let Some(pass) = thinned.get(name) {
+                    totals["thin"] = thin_member(pass);
                 }
                 documents.push(totals);
             }
@@ -257,7 +284,7 @@ mod tests {
             lines.push(line.to_owned());
             Ok(())
         };
-        assert!(matches!(all(&client, Format::Text, print).await, Err(Error::Refused(_))));
+        assert!(matches!(all(&client, Format::Text, &BTreeMap::new(), print).await, Err(Error::Refused(_))));
         assert_eq!(lines.len(), 2 * REQUESTS_MAX, "the header, and all but the last bucket");
         assert!(lines[lines.len() - 1].starts_with("b1 "), "{lines:?}");
         assert!(lines.iter().all(|line| line.len() == lines[0].len()), "{lines:?}");

@@ -25,7 +25,7 @@ const CODING: &str = "coding";
 const NAMED_MAX: usize = 3;
 
 /// The names of the jobs that `start.rs` gives to leaders.
-const LEADER_KINDS: [&str; 14] = [
+const LEADER_KINDS: [&str; 15] = [
     "garbage",
     LIFECYCLE,
     "placement",
@@ -35,6 +35,7 @@ const LEADER_KINDS: [&str; 14] = [
     "unfinished-buckets",
     "usage",
     "usage-history",
+    "thin-sizes",
     "feeds",
     "queues",
     SNAPSHOTS,

@@ -1,12 +1,13 @@
-//! What the status reports about deliveries, replication, mirrors (changes 5), snapshot schedules, lifecycle rules and erasing.
+//! What the status reports about deliveries, replication, mirrors (changes 5), snapshot schedules, lifecycle rules, erasing and thinning.
 //!
 //! It reads only rows, so any node can answer. Errors can name a target's address, so those of deliveries are left out.
 
-use crate::mirrors;
+use crate::{mirrors, thin};
 use esker_client::api::cluster::findings::Finding;
 use esker_client::api::cluster::kinds::{self, Kind};
 use esker_client::api::erase::ERASE;
 use esker_client::api::mirrors::MirrorState;
+use esker_client::api::thin::ThinStatus;
 use esker_client::format::counted;
 use esker_index::clock::age_seconds;
 use esker_index::query::{
@@ -46,6 +47,7 @@ struct Survey {
     restored: Vec<String>,
     /// The ids of the paused jobs that erase.
     erasing: Vec<String>,
+    thin: Vec<ThinStatus>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -76,6 +78,7 @@ pub async fn findings(
         all.schedules.extend(part.schedules);
         all.restored.extend(part.restored);
         all.erasing.extend(part.erasing);
+        all.thin.extend(part.thin);
     }
     all.mirrors.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
     let authors = author_rows(&all.schedules);
@@ -92,6 +95,7 @@ pub async fn findings(
     found.extend(of_schedules(&all.schedules, &removed, now));
     found.extend(of_deliveries(&all.deliveries, now));
     found.extend(of_mirrors(&all.mirrors, now));
+    found.extend(of_thinning(&all.thin));
     Ok(found)
 }
 
@@ -117,6 +121,7 @@ async fn survey(metadata: &dyn Metadata, group: GroupId, now: Timestamp) -> Resu
         let mut jobs = metadata.ask(group, ListJobs { with_ended: false }).await?;
         jobs.retain(|job| job.spec.kind == ERASE && matches!(job.state, JobState::Paused(_)));
         survey.erasing = jobs.iter().map(crate::stored::name).collect();
+        survey.thin = thin::survey::statuses(|query| metadata.ask(group, query)).await?;
     }
     Ok(survey)
 }
@@ -254,6 +259,26 @@ fn of_mirrors(all: &[MirrorStatus], now: Timestamp) -> Vec<Finding> {
         (Trouble::Lagging, kinds::MIRROR_LAGGING, MIRRORS),
     ];
     summarize(&troubled, ["mirror is", "mirrors are"], &reported)
+}
+
+fn of_thinning(all: &[ThinStatus]) -> Vec<Finding> {
+    let buckets = |has: fn(&ThinStatus) -> bool| {
+        names(all.iter().filter(|status| has(status)).map(|status| status.bucket.clone()).collect())
+    };
+    let blocked = buckets(|status| status.obstacle.is_some());
+    // A bucket without thinning or thin versions gets no further pass, which could end the warning.
+    let failed = buckets(|status| {
+        (status.setting.is_on() || status.known_thin().is_some())
+            && status.last.iter().chain(&status.running).any(|pass| pass.census.failed > 0)
+    });
+    let found = [
+        blocked.map(|names| kinds::THIN_BLOCKED.finding(format!("thinning can't go on in {names}"))),
+        failed.map(|names| {
+            kinds::THIN_INCOMPLETE
+                .finding(format!("thinning found unreadable or damaged versions in {names}"))
+        }),
+    ];
+    found.into_iter().flatten().collect()
 }
 
 /// One finding for each trouble that any job has. `reported` gives its kind, and the command that shows details.

@@ -23,12 +23,14 @@ use crate::snapshots::Snapshots;
 use crate::stored::StoredJobs;
 use crate::stripes::Stripes;
 use crate::thin::Thinner;
+use crate::thin::survey::ThinSizes;
 use crate::undo::Undo;
 use crate::undo::api::UndoFamily;
 use crate::unfinished_buckets::UnfinishedBuckets;
 use crate::usage::Usage;
 use crate::usage_history::UsageHistory;
 use esker_client::Transport;
+use esker_client::api::thin::FormTotal;
 use esker_cluster::background::Liveness;
 use esker_cluster::stripe::Census;
 use esker_cluster::{StorageNodes, ViewHandle};
@@ -179,6 +181,10 @@ fn of_group(components: &JobComponents, settings: &JobSettings, group: GroupId) 
         UsageHistory { group, proposer: proposer.clone(), interval, calendar, due: None },
     );
     jobs.add("usage", Usage { group, proposer: proposer.clone(), interval, is_complete: false });
+    jobs.add(
+        "thin-sizes",
+        ThinSizes { group, proposer: proposer.clone(), interval, shown: FormTotal::default() },
+    );
     let lifecycle = Lifecycle {
         group,
         proposer: paced(proposer.clone(), load),

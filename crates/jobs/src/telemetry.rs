@@ -45,6 +45,10 @@ esker_metric::catalogue! {
         "Versions that this node has stored in another form").by(BY_FORM);
     pub(crate) THIN_FAILURES = counter("esker_thin_versions_failed_total",
         "Versions that this node could not rewrite, because they are unreadable or damaged");
+    pub(crate) THIN_LOGICAL_BYTES = gauge("esker_thin_logical_bytes",
+        "Size of thin versions as clients see them, as of each bucket's last pass; 0 except on the leader");
+    pub(crate) THIN_STORED_BYTES = gauge("esker_thin_stored_bytes",
+        "Bytes that those versions take, before replicas and parity; 0 except on the leader");
     pub(crate) LIFECYCLE_SEEN = counter("esker_lifecycle_versions_seen_total",
         "Versions that this node compared with lifecycle rules, as the leader");
     pub(crate) LIFECYCLE_REMOVED = counter("esker_lifecycle_versions_removed_total",

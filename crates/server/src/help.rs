@@ -17,6 +17,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
             "snapshot",
             "fork",
             "erase",
+            "thin",
             "mirror",
             "changes",
             "reader",

@@ -259,6 +259,9 @@ pub(crate) async fn run(admin: Admin, host: &Host) -> Result<String, Error> {
 
 async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
     let Admin { reach, yes, command } = admin;
+    if let AnyCommand::Key(keys::KeyCommand::Encrypt { bucket, .. }) = &command {
+        crate::thin::note_room(&reach.clone().gateway()?.0, bucket).await;
+    }
     if let Some(consequence) = irreversible::consequence(&command).filter(|_| !yes) {
         crate::terminal::confirm_irreversible(&consequence)?;
     }

@@ -5,13 +5,13 @@ use super::documents::Document;
 use super::parse::Declaration;
 use super::plan::{Mode, Step};
 use super::policy::{self, HOLD};
-use super::schema::{BLOCK, POLICY, QUEUE, SCHEDULE};
+use super::schema::{BLOCK, POLICY, QUEUE, SCHEDULE, THIN};
 use super::store::Store;
 use super::tree::{Mistake, entries, keys, text};
 use super::wire;
 use crate::identities::{DENY_ALL, DISABLED, delete_policy, replace_policy};
-use esker_client::api::snapshots;
 use esker_client::api::targets::TargetName;
+use esker_client::api::{Call, snapshots};
 use esker_client::{Client, Error, Method, Request, Versioning};
 use esker_env::Backoff;
 use futures::{StreamExt as _, stream};
@@ -144,6 +144,11 @@ impl Executor<'_> {
             ("history_days", _) => return Ok(history.query("days", value)),
             ("lifecycle_paused", _) => {
                 return Ok(history.query("rules", if *value == true { "paused" } else { "running" }));
+            }
+            ("thin", _) => {
+                let (request, flags) =
+                    (Call::SetThin.request().query("bucket", bucket), wire::parameters(THIN, value));
+                return Ok(flags.iter().fold(request, |request, (name, flag)| request.query(name, flag)));
             }
             ("quota", _) => {
                 ("esker-quota", value.as_u64().map(|bytes| json!({ "bytes": bytes }).to_string()))

@@ -2,10 +2,11 @@
 
 use super::documents::{Document, block, owner_grant};
 use super::policy::{self, HOLD};
-use super::schema::BLOCK;
+use super::schema::{BLOCK, THIN};
 use super::tree::{
     Mistake, Path, child, entries, entries_mut, inverted, items, names, path, set, suggestion,
 };
+use super::wire;
 use crate::identities::DISABLED;
 use esker_access::canned;
 use serde_json::{Value, json};
@@ -17,6 +18,13 @@ pub(super) fn file(tree: &mut Value) -> Vec<Mistake> {
     for (name, bucket) in entries_mut(tree.get_mut("buckets")) {
         let at = path(&["buckets", name]);
         settings(&at, Some(bucket), &mut mistakes);
+        if let Some(stated) = bucket.get_mut("thin") {
+            *stated = thin(stated);
+            if *stated == json!({ "allow_encrypted": true }) {
+                mistakes
+                    .push(Mistake::new(&child(&at, &["thin"]), "allow_encrypted needs compress or history"));
+            }
+        }
         for needs_versions in ["object_lock", "replication"] {
             if !bucket[needs_versions].is_null() {
                 if bucket.get("versioning").is_some_and(|stated| *stated != true) {
@@ -86,6 +94,12 @@ fn settings(owner: &[String], table: Option<&mut Value>, mistakes: &mut Vec<Mist
             }
         }
     }
+}
+
+/// A setting of thin versions with only the flags that are on; null without any.
+pub(super) fn thin(flags: &Value) -> Value {
+    let table = wire::table(THIN, |field| flags[field.name].clone());
+    if names(&table).count() == 0 { Value::Null } else { table }
 }
 
 fn canned_acl(name: &str) -> Result<Value, String> {

@@ -120,6 +120,7 @@ pub(super) const BUCKET: &[Field] = &[
     field("object_lock", "", BoolOr(&Table(LOCK))),
     field("history_days", "", Number(1, 3650)),
     field("quota", "", BYTES).removable(),
+    field("thin", "", Table(THIN)).removable(),
     field("tags", "TagSet/Tag", TAGS).removable(),
     field("encryption", "Rule", Table(ENCRYPTION)),
     field("public", "", BoolOr(&Text(public_prefix))),
@@ -134,6 +135,12 @@ pub(super) const BUCKET: &[Field] = &[
     field("notifications", "QueueConfiguration", List(&Table(NOTIFICATION))).removable(),
     field("replication", "", Table(REPLICATION)).removable(),
     field("snapshots", "", Named(schedule_name, &Table(SCHEDULE))),
+];
+
+pub(super) const THIN: &[Field] = &[
+    field("compress", "compress", BOOL).or("false"),
+    field("history", "history", BOOL).or("false"),
+    field("allow_encrypted", "allow-encrypted", BOOL).or("false"),
 ];
 
 const LOCK: &[Field] = &[

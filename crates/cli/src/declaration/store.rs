@@ -30,6 +30,8 @@ pub(super) struct Store {
     pub(super) uncompared: Vec<Warning>,
     /// The schedules of existing snapshots, even if they were removed since.
     pub(super) with_snapshots: BTreeSet<Path>,
+    /// The buckets whose setting of thin versions the caller may not read.
+    pub(super) hides_thin: BTreeSet<String>,
     /// What the server has refused in a dry run.
     pub(super) refusals: Vec<Mistake>,
     /// What could not be read or represented.
@@ -50,6 +52,7 @@ impl Store {
             authors: BTreeMap::new(),
             uncompared: Vec::new(),
             with_snapshots: BTreeSet::new(),
+            hides_thin: BTreeSet::new(),
             refusals: Vec::new(),
             notes: Vec::new(),
         }

@@ -226,6 +226,7 @@ fn changes_that_cost_data_or_protection_are_marked() {
             "lifts",
         ),
         ("buckets.data.encryption", "{ algorithm = 'aws:kms' }", "{}", "lifts"),
+        ("buckets.data.thin", "{ history = true }", "{ history = true, allow_encrypted = true }", "lifts"),
         ("queues.q.retention", "'4d'", "'3d'", "expires data"),
         ("buckets.data.object_lock", "true", "{ mode = 'compliance', days = 1 }", "locks data"),
         ("buckets.data.versioning", "true", "false", "stops keeping versions"),

@@ -11,7 +11,7 @@ use crate::format::{bytes, counted};
 use crate::location::{Location, explicit, whole_bucket};
 use crate::report::Report;
 use crate::terminal::{self, confirm_change};
-use crate::{Error, undo, usage};
+use crate::{Error, thin, undo, usage};
 use clap::{Args, Subcommand};
 use esker_client::api::snapshots::{self, ObjectState, Snapshots, action};
 use esker_client::api::{Held, Second};
@@ -345,6 +345,7 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
     if has_versions {
         text.push_str("the bucket still has versions of it: delete those by version ID, then erase again\n");
     }
+    text += &thin::delay_of_bases(client, bucket).await;
     for fork in &reply.forks {
         let _ = writeln!(text, "the fork {} may have its own copy", fork.bucket);
     }

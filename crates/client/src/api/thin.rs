@@ -6,10 +6,13 @@ use super::{Call, Held, Time};
 use crate::{Client, Error, Request};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Add;
 use std::time::Duration;
 
 /// An estimate may have to read a large version in full.
 const ESTIMATE_TIMEOUT: Duration = Duration::from_secs(1800);
+const FAILURES_MERGED_MAX: usize = 20;
 
 /// Which of a bucket's versions may become thin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +24,25 @@ pub struct ThinSetting {
     pub history: bool,
     /// Encrypted versions are included.
     pub allow_encrypted: bool,
+}
+
+impl ThinSetting {
+    /// Whether any version may become thin.
+    pub fn is_on(self) -> bool {
+        self.compress || self.history
+    }
+}
+
+impl fmt::Display for ThinSetting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let flags = [
+            (self.compress, "compress"),
+            (self.history, "history"),
+            (self.allow_encrypted, "allow-encrypted"),
+        ];
+        let names: Vec<_> = flags.into_iter().filter_map(|(is_set, name)| is_set.then_some(name)).collect();
+        if names.is_empty() { f.write_str("off") } else { f.write_str(&names.join(", ")) }
+    }
 }
 
 /// A bucket's setting and passes.
@@ -37,6 +59,14 @@ pub struct ThinStatus {
     pub obstacle: Option<String>,
     /// The last pass that reached its end.
     pub last: Option<Pass>,
+}
+
+impl ThinStatus {
+    /// The thin versions that the last pass left, or the running one if it has found more. None if neither has any.
+    pub fn known_thin(&self) -> Option<FormTotal> {
+        let totals = self.last.iter().chain(&self.running).map(|pass| pass.census.thin());
+        totals.filter(|thin| thin.count > 0).max_by_key(|thin| thin.bytes)
+    }
 }
 
 /// The buckets that have or had thin versions. Their passes name no keys.
@@ -72,6 +102,16 @@ pub enum Goal {
     Run,
     /// It makes every version whole.
     Expand,
+}
+
+impl fmt::Display for Goal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Goal::Routine => "routine",
+            Goal::Run => "run",
+            Goal::Expand => "expand",
+        })
+    }
 }
 
 /// How present and kept versions are stored. Sizes are before replicas and parity, and data that several keys share counts for each.
@@ -114,6 +154,36 @@ impl Census {
     pub fn thin_count(&self) -> u64 {
         self.compressed.count + self.deltas.count
     }
+
+    /// How many versions there are.
+    pub fn count(&self) -> u64 {
+        self.whole.count + self.thin_count()
+    }
+
+    /// The thin versions. What they take includes the bases of stranded deltas.
+    pub fn thin(&self) -> FormTotal {
+        self.compressed
+            + self.deltas
+            + FormTotal { stored_bytes: self.stranded.bytes, ..FormTotal::default() }
+    }
+
+    /// Adds the census of other versions.
+    pub fn merge(&mut self, other: Census) {
+        let add = |sum: &mut Held, part: Held| {
+            *sum = Held { count: sum.count + part.count, bytes: sum.bytes + part.bytes }
+        };
+        self.whole = self.whole + other.whole;
+        self.compressed = self.compressed + other.compressed;
+        self.deltas = self.deltas + other.deltas;
+        add(&mut self.stranded, other.stranded);
+        for (why, held) in other.skipped {
+            add(self.skipped.entry(why).or_default(), held);
+        }
+        self.rewritten += other.rewritten;
+        self.failed += other.failed;
+        self.failures.extend(other.failures);
+        self.failures.truncate(FAILURES_MERGED_MAX);
+    }
 }
 
 /// The versions in one form.
@@ -126,6 +196,18 @@ pub struct FormTotal {
     pub bytes: u64,
     /// What they take.
     pub stored_bytes: u64,
+}
+
+impl Add for FormTotal {
+    type Output = FormTotal;
+
+    fn add(self, other: FormTotal) -> FormTotal {
+        FormTotal {
+            count: self.count + other.count,
+            bytes: self.bytes + other.bytes,
+            stored_bytes: self.stored_bytes + other.stored_bytes,
+        }
+    }
 }
 
 /// Why a version has stayed whole.
@@ -152,6 +234,23 @@ pub enum Skip {
     NoGain,
     /// It could not be read, or is damaged.
     Unreadable,
+}
+
+impl fmt::Display for Skip {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Skip::Small => "small enough to be kept in the index",
+            Skip::Large => "larger than 64 GiB",
+            Skip::CustomerKey => "encrypted with a client's key (SSE-C)",
+            Skip::Encrypted => "encrypted, which needs allow-encrypted",
+            Skip::Shared => "shared with other keys or forks",
+            Skip::Current => "current, and only history is thinned",
+            Skip::Recent => "not old enough yet",
+            Skip::Base => "needed as a base of deltas",
+            Skip::NoGain => "would save less than a fifth",
+            Skip::Unreadable => "unreadable or damaged",
+        })
+    }
 }
 
 /// What a run would make of some versions.
@@ -197,7 +296,7 @@ impl Client {
 
     /// Replaces a bucket's setting. Thin versions stay thin.
     pub async fn set_thin(&self, bucket: &str, setting: ThinSetting) -> Result<ThinStatus, Error> {
-        self.thin_call(with_setting(Call::SetThin.request(), setting), bucket).await
+        self.thin_call(with_setting(Call::SetThin.request(), setting).repeatable(), bucket).await
     }
 
     /// Begins a pass that takes versions of any age.

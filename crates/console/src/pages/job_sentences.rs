@@ -52,6 +52,7 @@ fn upkeep(kind: &str) -> Option<&'static str> {
         "unfinished-buckets" => "Finish creating and removing buckets",
         "usage" => "Count what older buckets hold",
         "usage-history" => "Record the size of buckets each day",
+        "thin-sizes" => "Add up the sizes of thin versions",
         "feeds" => "Trim change feeds",
         "queues" => "Expire the messages of queues",
         "snapshots" => "Take and drop scheduled snapshots",

@@ -1,5 +1,6 @@
 //! What takes up space: by bucket, and within a bucket by top-level folder.
 
+use super::bucket_settings::thin;
 use super::frame::Frame;
 use crate::context::Context;
 use crate::failure::Result;
@@ -9,6 +10,7 @@ use crate::view::format::{bytes, count, plural};
 use crate::view::layout::Page;
 use crate::view::{self, card, chart};
 use esker_client::api::HeldByKind;
+use esker_client::api::thin::Pass;
 use esker_client::{ListKind, Listing};
 use esker_s3::lifecycle::{
     Action, Below, Content, KeyHistory, LifecycleConfiguration, TransitionMinimum, VersionFacts,
@@ -60,6 +62,7 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
     let days =
         usage.history.iter().filter_map(|held| Some((parse_iso8601(&held.day)?, Some(held.bytes as f64))));
     let year: Vec<_> = days.chain([(cx.now, Some(usage.total.bytes as f64))]).collect();
+    let thinned = thinned(cx, bucket).await;
     let heading = Frame::of(cx, bucket, "").await.heading(cx, "Usage").await;
     let content = html! {
         (heading)
@@ -75,6 +78,7 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
         @if let Some(kept) = usage.mirrors {
             p.notice { "Mirroring keeps " (bytes(kept.bytes)) " of removed versions, in addition to the figures below." }
         }
+        @if let Some(pass) = &thinned { p.notice { span { "With thin versions: " (thin::sizes(pass)) "." } } }
         (breakdown("Folder", rows))
         div.grid {
             @if year.len() > 1 { (chart::line("Size over time", &year, chart::Scale::BYTES)) }
@@ -89,6 +93,12 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
         }
     };
     Ok(Page::new(&format!("Usage of {bucket}"), content))
+}
+
+/// The last pass over a bucket that has thin versions, for those who may see it.
+async fn thinned(cx: &Context<'_>, bucket: &str) -> Option<Pass> {
+    cx.rights.on_cluster(esker_access::Action::ThinBucket).then_some(())?;
+    cx.store.client.thin_status(bucket).await.ok()?.last.filter(|last| last.census.thin_count() > 0)
 }
 
 /// The totals, and the largest rows.

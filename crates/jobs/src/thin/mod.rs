@@ -9,6 +9,7 @@ mod plan;
 mod progress;
 mod release;
 mod step;
+pub(crate) mod survey;
 
 pub(crate) use release::Release;
 
@@ -80,15 +81,7 @@ impl Thinner {
     }
 
     async fn all(&self, group: GroupId) -> Result<Vec<Thinning>, S3Error> {
-        let mut all = Vec::<Thinning>::new();
-        loop {
-            let page = buckets_after(&self.objects, group, all.last().map(|last| last.bucket)).await?;
-            let is_last = page.len() < BUCKETS_PER_PAGE;
-            all.extend(page);
-            if is_last {
-                return Ok(all);
-            }
-        }
+        survey::buckets(|query| self.objects.metadata.ask(group, query)).await
     }
 
     async fn read(&self, Route { bucket, group }: Route) -> Result<Job, S3Error> {

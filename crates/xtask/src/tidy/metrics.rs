@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 /// The page, which is written from the lists of metrics.
 const PAGE: &str = "docs/metrics.md";
 /// What follows `esker_` in a metric's name, and not in a crate's that is no part of one.
-const PARTS: [&str; 20] = [
+const PARTS: [&str; 21] = [
     "audit",
     "bucket",
     "build",
@@ -24,6 +24,7 @@ const PARTS: [&str; 20] = [
     "replication",
     "snapshot",
     "storage",
+    "thin",
     "tls",
     "trace",
     "wal",

@@ -36,11 +36,23 @@ impl Planner<'_> {
                 self.set(Phase::Configure, &setting, self.goal(&setting));
             }
             self.lifecycle(&at);
+            self.thin(&child(&at, &["thin"]));
             in_the_way.extend(self.access(&at));
         }
         let at = path(&["account", BLOCK]);
         if let Some(wanted) = stated(self.wanted, &at) {
             self.block(&at, wanted, &in_the_way);
+        }
+    }
+
+    fn thin(&mut self, at: &[String]) {
+        if stated(self.wanted, at).is_some() && self.store.hides_thin.contains(&at[1]) {
+            self.refuse(at, "this needs esker:ThinBucket; ask an operator, or leave it out");
+        } else if let Some(step) = self.set(Phase::Configure, at, self.goal(at)) {
+            step.mark_if(
+                step.after["allow_encrypted"] == true && step.before["allow_encrypted"] != true,
+                LIFTS,
+            );
         }
     }
 

@@ -7,7 +7,8 @@ use crate::declaration::policy::{self, Account};
 use crate::declaration::schema::{BLOCK, BUCKET, SCHEDULE};
 use crate::declaration::store::Store;
 use crate::declaration::tree::{Mistake, entries, names, path};
-use crate::declaration::wire;
+use crate::declaration::{normalize, wire};
+use esker_client::api::thin::ThinSetting;
 use esker_client::api::{BucketUsage, History, LifecycleState};
 use esker_client::{Client, Error, Fields as _, Method, Request, StatusCode};
 use esker_s3::lifecycle::{TRANSITION_MINIMUM, TransitionMinimum};
@@ -77,6 +78,7 @@ pub(super) async fn settings(
         let schedule = |schedule: &String| path(&["buckets", name, "snapshots", schedule]);
         store.tree["buckets"][name] = found.settings;
         store.authors.extend(found.authors.into_iter().map(|(name, author)| (schedule(&name), author)));
+        store.hides_thin.extend(found.hides_thin.then(|| name.clone()));
         store.paused.extend(found.paused.iter().map(schedule));
         store.with_snapshots.extend(found.with_snapshots.iter().map(schedule));
         store
@@ -93,6 +95,7 @@ struct Found {
     authors: Vec<(String, String)>,
     with_snapshots: BTreeSet<String>,
     omitted: Vec<String>,
+    hides_thin: bool,
 }
 
 async fn bucket(
@@ -138,6 +141,7 @@ impl Found {
                 (history.lifecycle == LifecycleState::Paused).then_some(true).into()
             }
             "snapshots" => self.schedules(client, bucket).await?,
+            "thin" => self.thin(client, bucket).await?,
             _ => {
                 let reply = client.find(get(Document::of(name).map_or(name, |it| it.subresource))).await?;
                 let minimum = reply.as_ref().and_then(|reply| reply.headers().get(TRANSITION_MINIMUM));
@@ -147,6 +151,17 @@ impl Found {
                 parse(name, reply.as_ref().map(|reply| &reply.body()[..]), account)?
             }
         })
+    }
+
+    /// Only operators may read it, and others must still be able to export and to prune.
+    async fn thin(&mut self, client: &Client, bucket: &str) -> Result<Value, Error> {
+        let reply = client.thin_status(bucket).await;
+        self.hides_thin = reply.as_ref().is_err_and(|error| error.is("AccessDenied"));
+        let ThinSetting { compress, history, allow_encrypted } =
+            if_allowed(reply)?.map(|it| it.setting).unwrap_or_default();
+        Ok(normalize::thin(
+            &json!({ "compress": compress, "history": history, "allow_encrypted": allow_encrypted }),
+        ))
     }
 
     async fn schedules(&mut self, client: &Client, bucket: &str) -> Result<Value, Error> {

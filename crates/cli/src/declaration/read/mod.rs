@@ -100,6 +100,9 @@ pub(super) async fn everything(client: &Client) -> Result<Store, ApplyError> {
     targets::queues(client, &mut store, None).await.map_err(reading("the queues"))?;
     omissions(client, &mut store).await.map_err(reading("the account"))?;
     buckets::settings(client, &mut store, &|_, _| true).await?;
+    if !store.hides_thin.is_empty() {
+        store.notes.push("thinning is not exported, since reading it needs esker:ThinBucket".to_owned());
+    }
     if store.tree.to_string().to_lowercase().contains("\"aws:userid\"") {
         store.notes.push("a policy tests aws:userid, and users have other ids in another store".to_owned());
     }

@@ -226,4 +226,10 @@ kinds! {
     ERASE_PAUSED = Warning("erase_paused")
         "A job that erases a key has paused, and the key's bytes may still be in the nodes' files."
         "`esker job show ID` says why. Mend that, and run `esker job resume ID`.";
+    THIN_BLOCKED = Warning("thin_blocked")
+        "A pass over a bucket's versions can't go on. Meanwhile it saves no space, and deleted bases of deltas stay on disk."
+        "`esker thin status BUCKET` says why. Mend that, and the pass continues by itself.";
+    THIN_INCOMPLETE = Warning("thin_incomplete")
+        "A pass over a bucket's versions could not read some of them, or found them damaged. It left them as they were."
+        "`esker thin status BUCKET` and the log name them. Restore or delete them, then run `esker thin run BUCKET`.";
 }

@@ -5,6 +5,7 @@ mod deliveries;
 mod events;
 pub(super) mod protection;
 mod replication;
+pub(super) mod thin;
 pub(super) mod website;
 
 use super::frame::{self, Frame};
@@ -65,6 +66,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         page.encryption().await,
         page.tags().await,
         page.quota().await,
+        page.thin().await,
         page.erasing(),
         page.deletion(),
     ];
@@ -226,6 +228,9 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         "remove-event" => return events::remove(cx, bucket).await,
         "add-replication" => return replication::add(cx, bucket).await,
         "remove-replication" => return replication::remove(cx, bucket).await,
+        "thin" => return thin::set(cx, bucket).await,
+        "thin-run" => return thin::run(cx, bucket).await,
+        "thin-expand" => return thin::expand(cx, bucket).await,
         "quota" => ("esker-quota", quota_document(&cx.params)?),
         "policy" => (action, access::typed(cx).map(str::to_owned)),
         "cors" => (action, access::typed(cx).map(access::cors_document).transpose()?),
