@@ -44,6 +44,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         cluster(),
         in_bucket(include_str!("../../../crates/index/tests/golden/level-5-feed.txt")),
         in_bucket(include_str!("../../../crates/index/tests/golden/level-5-notifications.txt")),
+        in_bucket(include_str!("../../../crates/index/tests/golden/level-6-thin.txt")),
         delivery(),
     ]);
     seeds

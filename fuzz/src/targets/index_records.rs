@@ -7,10 +7,10 @@ use esker_index::outcome::OutcomeRecord;
 use esker_index::query::{Answer, Query, QueryKind};
 use esker_index::records::{
     AclRecord, BucketRecord, ChangeRecord, CompletedRecord, DataRecord, DeliveryRecord, DeliveryRules,
-    DirectoryEntry, FeedRecord, GarbageRecord, GroupRecord, IdentitiesRecord, IdentityChangeRecord,
-    IdentityRecord, ManifestRecord, MessageRecord, NodeRecord, PartPage, PlacementState, QueueRecord,
-    ReaderRecord, Record, RepairRecord, TagsRecord, TargetRecord, TopologyRecord, UploadRecord,
-    VersionRecord,
+    DeltaCount, DirectoryEntry, FeedRecord, GarbageRecord, GroupRecord, IdentitiesRecord,
+    IdentityChangeRecord, IdentityRecord, ManifestRecord, MessageRecord, NodeRecord, PartPage,
+    PlacementState, QueueRecord, ReaderRecord, Record, RepairRecord, TagsRecord, TargetRecord,
+    ThinningRecord, TopologyRecord, UploadRecord, VersionRecord,
 };
 use esker_types::FormatLevel;
 use std::fmt::Debug;
@@ -33,6 +33,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         include_str!("../../../crates/index/tests/golden/level-3-locks.txt"),
         include_str!("../../../crates/index/tests/golden/level-5-feed.txt"),
         include_str!("../../../crates/index/tests/golden/level-5-notifications.txt"),
+        include_str!("../../../crates/index/tests/golden/level-6-thin.txt"),
     ];
     files.iter().flat_map(|text| golden(text)).collect()
 }
@@ -88,6 +89,8 @@ pub fn run(data: &[u8]) {
     record::<MessageRecord>(&data);
     record::<DeliveryRecord>(&data);
     record::<DeliveryRules>(&data);
+    record::<DeltaCount>(&data);
+    record::<ThinningRecord>(&data);
 }
 
 fn record<T: Record + PartialEq + Debug>(data: &Bytes) {

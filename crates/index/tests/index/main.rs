@@ -46,6 +46,7 @@ mod snapshots;
 mod storage_classes;
 mod stripes;
 mod support;
+mod thin;
 mod undo_formats;
 mod usage;
 mod wire;

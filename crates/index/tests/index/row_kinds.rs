@@ -9,6 +9,7 @@ use crate::support::requests::{
 };
 use crate::support::rows::Group;
 use crate::support::snapshots::{drop_named, release_all, schedule, take};
+use crate::support::thin::{EVERYTHING, set_thinning};
 use bytes::Bytes;
 use esker_index::backup::{Inventory, LossFinder, portable};
 use esker_index::command::{
@@ -79,6 +80,7 @@ fn full_bucket() -> Group {
         group.now = group.now.plus_millis(1_000);
         assert!(group.run(command.clone()).is_ok(), "{command:?}");
     }
+    set_thinning(&mut group, bucket, EVERYTHING);
     // It becomes a mirror, and is promoted again.
     let (source, successor) = (mirrors::source("back"), mirrors::READER.to_owned());
     mirrors::attach(&mut group, &successor);

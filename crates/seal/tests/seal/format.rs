@@ -5,8 +5,8 @@ use aes_gcm::aead::{Aead as _, KeyInit as _, Payload};
 use aes_gcm::{Aes256Gcm, Key, Nonce};
 use bytes::Bytes;
 use esker_seal::{
-    CipherKey, DataIdentity, EncryptionMode, Envelope, Place, Salt, Sealer, StreamKey, open_envelope,
-    seal_envelope,
+    CipherKey, DataIdentity, EncryptionMode, Envelope, Place, Salt, Sealer, StreamKey, open_base_key,
+    open_envelope, seal_base_key, seal_envelope,
 };
 use esker_types::{BucketId, ObjectKey};
 use expect_test::expect;
@@ -133,4 +133,40 @@ fn envelopes_are_golden_and_another_implementation_opens_them() {
         Named e1c58eea6b29c14257c03a005397db3dde96f927a338ccb912dbb4e01a0198e12cced60e6da67f79cb052ead9cfc0310
         Customer 50f177c59003792dd51f30d5ed8b871a255cd0a30b0944416e432c8ff637ef4591414d2fe2dc4c46f15fcd310933261c
     "]].assert_eq(&sealed_keys);
+}
+
+// thin 12
+#[test]
+fn the_key_of_a_base_is_golden_and_opens_only_for_its_delta() {
+    let (base, own, salt) = (CipherKey::new([1; 32]), CipherKey::new([3; 32]), Salt([2; 32]));
+    let sealed = seal_base_key(&base, &own, &salt);
+    expect![
+        "9208a7c6ab7f635cec0a46087e3e0a9b109ac7be935ae428dc24c40bbc48d751487082490517177784c73d874fada3c1"
+    ]
+    .assert_eq(&hex::encode(sealed));
+    assert_eq!(
+        open(&hkdf(&[3; 32], &[2; 32], "esker/1/seal/base"), [0; 12], &sealed, &[]),
+        Some(vec![1; 32])
+    );
+    assert!(open_base_key(&sealed, &own, &salt) == Ok(base.clone()));
+
+    assert!(open_base_key(&sealed, &base, &salt).is_err());
+    assert!(open_base_key(&sealed, &own, &salt.of_whole_form()).is_err());
+    for at in 0..sealed.len() {
+        let mut changed = sealed;
+        changed[at] ^= 1;
+        assert!(open_base_key(&changed, &own, &salt).is_err(), "byte {at}");
+    }
+}
+
+// thin 18
+#[test]
+fn the_salt_of_a_whole_form_is_golden_and_gives_another_stream_key() {
+    let thin = Salt(text(32).try_into().expect("32 bytes"));
+    let whole = thin.of_whole_form();
+    expect!["ffe0c1a28364452607e8c9aa8b6c4d2e0ff0d1b29374553617f8d9ba9b7c5d3e"]
+        .assert_eq(&hex::encode(whole.0));
+    let stored = seal([1; 32], whole.0, b"content", 7);
+    assert_eq!(open_stream([1; 32], whole.0, &stored), Some(b"content".to_vec()));
+    assert_eq!(open_stream([1; 32], thin.0, &stored), None);
 }

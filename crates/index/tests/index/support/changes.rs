@@ -60,7 +60,7 @@ fn is_visible(kind: RowKind) -> bool {
         Delivery,
         DeliveryRules,
     ];
-    let unfinished = [Upload, Parts, Completed, LifecycleWalk, UndoJob, UndoJournal, RunningUndo];
+    let unfinished = [Upload, Parts, Completed, LifecycleWalk, UndoJob, UndoJournal, RunningUndo, Thinning];
     let snapshots = [Kept, KeptQueue, Snapshot, Pin, Schedule, Fork, Mirror, SourceSettings];
     matches!(kind.owner(), Owner::Bucket(_))
         && [&derived[..], &unfinished, &snapshots].iter().all(|kinds| !kinds.contains(&kind))

@@ -25,4 +25,5 @@ pub(crate) mod settings;
 pub(crate) mod snapshots;
 pub(crate) mod stripe_model;
 pub(crate) mod stripes;
+pub(crate) mod thin;
 pub(crate) mod usage;

@@ -219,12 +219,13 @@ impl Model {
             CommandBody::Erasure(_) => Err(Refusal::Malformed),
             // They have a model of their own, in `import`.
             CommandBody::Import(_) => Err(Refusal::Malformed),
-            // Tested on their own, in `feed`, `deliveries`, `queues`, `snapshots` and `mirrors`.
+            // Tested on their own, in `feed`, `deliveries`, `queues`, `snapshots`, `mirrors` and `thin`.
             CommandBody::Feed(_)
             | CommandBody::Delivery(_)
             | CommandBody::Target(_)
             | CommandBody::Snapshot(_)
             | CommandBody::Mirror(_)
+            | CommandBody::Thin(_)
             | CommandBody::Fork(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),
