@@ -167,8 +167,10 @@ pub struct AdvanceMirror {
 wire! { AdvanceMirror { bucket, claim, step } }
 
 impl AdvanceMirror {
-    /// Most versions or changes in a step, so that it stays below 1,000 rows.
+    /// Most versions or changes in a step.
     pub const VERSIONS_MAX: usize = 32;
+    /// How many changes a proposer puts into a step, so that it stays below 1,000 rows even if each one replaces a delta.
+    pub const CHANGES_PROPOSED_MAX: usize = 28;
     /// Most copied items in a step that has no versions.
     pub const ITEMS_MAX: usize = 200;
     /// How far a date may be ahead of the group's time (changes 18).

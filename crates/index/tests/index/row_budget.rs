@@ -1,22 +1,23 @@
 //! The largest commands that proposers make stay within the limit of rows, with every feature on and with room for more.
 
 use crate::support::deliveries::{QUEUE, create_queue, many, notify, on_queue, on_target, send};
-use crate::support::feed::{follow, status};
-use crate::support::import::{fill, filling, finish, foreign, write};
+use crate::support::feed::{bucket_record, follow, status};
+use crate::support::import::{created, fill, filling, finish, foreign, write};
 use crate::support::mirrors::{Pair, advance};
 use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target, version,
 };
 use crate::support::rows::{Group, ROWS_MAX};
-use crate::support::snapshots::take;
+use crate::support::snapshots::{FORK, drop_named, release_all, take};
 use crate::support::stripes::{cluster, moved, put_coded, register, stage, stripe_of};
+use crate::support::thin::{EVERYTHING, Seen, all_stored, fork, plain, set_thinning, upload};
 use bytes::Bytes;
 use esker_index::command::{
-    AdvanceMirror, Attachments, ChangeQueue, CommandBody, CompleteUpload, CreateUpload, Discard, Expected,
-    ExpireObjects, KeyRemovals, NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota,
-    PutNotifications, PutObject, PutPart, QueueChange, RemoveVersions, SetStripes, StartUndo, StoredData,
-    StripeChange, SweepQueues, TargetChange, TrimFeed, UndoBatch, UndoKeys, UndoneKey, VersionContent,
-    VersionRemoval, WriteVersion,
+    AdvanceMirror, Attachments, ChangeQueue, CommandBody, CompleteUpload, CreateUpload, Discard, DiscardFork,
+    Expected, ExpireObjects, KeyRemovals, NewData, NewStripes, PurgeBucket, PutAccountQuota, PutBucketLock,
+    PutBucketQuota, PutNotifications, PutObject, PutPart, QueueChange, ReleaseKept, RemoveVersions,
+    RewriteVersions, SetStripes, StartUndo, StoredData, StripeChange, SweepQueues, TargetChange, TrimFeed,
+    UndoBatch, UndoKeys, UndoneKey, VersionContent, VersionRemoval, WriteVersion,
 };
 use esker_index::keys::RowKind;
 use esker_index::outcome::{Done, Step};
@@ -108,6 +109,41 @@ fn bucket(objects: usize, versioning: VersioningState) -> Group {
     group
 }
 
+/// The versions that [`key`] names.
+fn objects(group: &Group) -> Vec<Seen> {
+    let mut all = all_stored(&group.rows);
+    all.retain(|it| it.target.key.as_str().ends_with("/key") && it.data().is_some());
+    all
+}
+
+/// Makes each object a delta with a base of its own, which no version uses.
+fn make_deltas(group: &mut Group) {
+    let versioning = bucket_record(&group.rows, BUCKET).versioning;
+    set_versioning(group, VersioningState::Enabled);
+    set_thinning(group, BUCKET, EVERYTHING);
+    let versions = objects(group);
+    for (number, version) in versions.iter().enumerate() {
+        let attachments = attachments(number, VersionLock::default());
+        let base = PutObject { attachments, ..plain(version.target.key.as_str(), 2_000 + number as u64) };
+        group.run_unchecked(base.into()).expect("it is stored");
+    }
+    for (number, pair) in (3_000..).zip(objects(group).chunks(2)) {
+        for command in [pair[1].delta(&pair[0], number).into(), pair[0].remove()] {
+            group.run_unchecked(command).expect("it is done");
+        }
+    }
+    set_versioning(group, versioning);
+}
+
+/// As [`fits`], and also if all are deltas: each then gives up its base, and that one's count of deltas (thin 11).
+fn removal_fits(group: Group, command: &CommandBody, rows: usize) {
+    let mut thin = group.clone();
+    make_deltas(&mut thin);
+    follow(&mut thin, "r");
+    fits_once(thin, command.clone(), REMOVALS, rows + 2);
+    fits(group, command, REMOVALS, rows);
+}
+
 /// Runs a command of so many changes with an open feed, once everything has expired. Each change must write `rows` rows, or
 /// the bucket is not the worst case. With a snapshot, a kept row and its queue entry replace the garbage and the envelope count.
 fn fits(mut group: Group, command: &CommandBody, changes: usize, rows: usize) {
@@ -141,7 +177,7 @@ fn the_largest_command_of_delete_objects_fits() {
     let group = bucket(REMOVALS, VersioningState::Enabled);
     let command = remove_all(&group, Expected::Id);
     // Version, tags, ACL, garbage, envelope count, usage and change; three rows of the past, and six of two forgotten removals.
-    fits(group, &command, REMOVALS, 16);
+    removal_fits(group, &command, 16);
 }
 
 // import 15
@@ -166,7 +202,7 @@ fn the_largest_removal_of_imported_versions_fits() {
     complete_uploads(&mut group);
     let command = remove_all(&group, Expected::Id);
     // The rows of three ids come on top: its own, and those of the two removals that it forgets.
-    fits(group, &command, REMOVALS, 19);
+    removal_fits(group, &command, 19);
 }
 
 #[test]
@@ -174,7 +210,7 @@ fn the_largest_removal_by_lifecycle_rules_fits() {
     let group = bucket(REMOVALS, VersioningState::Suspended);
     let command = remove_all(&group, |_| Expected::Newest);
     // The null row comes on top.
-    fits(group, &command, REMOVALS, 17);
+    removal_fits(group, &command, 17);
 }
 
 #[test]
@@ -182,7 +218,7 @@ fn the_largest_expiration_by_lifecycle_rules_fits() {
     let group = bucket(REMOVALS, VersioningState::Suspended);
     let objects = (0..REMOVALS).map(key).map(|key| (target(&key).key, current(&group, &key).0)).collect();
     // Each marker replaces a null version, whose removal needs one trace less.
-    fits(group, &ExpireObjects { bucket: BUCKET, objects, entropy: 0 }.into(), REMOVALS, 17);
+    removal_fits(group, &ExpireObjects { bucket: BUCKET, objects, entropy: 0 }.into(), 17);
 }
 
 #[test]
@@ -330,6 +366,75 @@ fn the_largest_change_of_stripes_fits() {
     wrote(&group, 64 + 128 + 257 + 1);
 }
 
+// thin 2, 11
+#[test]
+fn the_largest_rewrite_fits() {
+    let mut group = bucket(0, VersioningState::Enabled);
+    follow(&mut group, "r");
+    set_thinning(&mut group, BUCKET, EVERYTHING);
+    (0..NODES).for_each(|node| register(&mut group, node, NodeRoles::ALL));
+    let [old_base, base, version] = [101, 102, 103].map(|number| {
+        let mut put = plain("a", number);
+        put.object.size = 66 * CHUNK_BYTES;
+        upload(&mut group, put)
+    });
+    for command in [version.delta(&old_base, 104).into(), old_base.remove()] {
+        group.run(command).expect("it is done");
+    }
+    let (version, mut sequences) = (version.again(&group), vec![version.sequence]);
+    while sequences.len() < RewriteVersions::VERSIONS_MAX {
+        group.run_unchecked(version.copy_to(target("a"))).expect("it is copied");
+        sequences.insert(0, current(&group, "a").0);
+    }
+    let mut command = RewriteVersions { sequences, length: 65 * CHUNK_BYTES, ..version.delta(&base, 105) };
+    command.data.stripes.stripes = (0..64).map(|n| spread("1+1", n)).collect();
+    group.run(command.into()).expect("they are rewritten");
+    // Versions; stripes, shards, counters and two notes of the first stripe; the new data with its manifest and count; two rows
+    // each for the old manifest and for both bases.
+    wrote(&group, RewriteVersions::VERSIONS_MAX + (64 + 128 + 129 + 2) + 3 + 3 * 2);
+}
+
+// thin 11
+#[test]
+fn the_largest_release_of_kept_deltas_fits() {
+    let mut group = bucket(ReleaseKept::VERSIONS_MAX, VersioningState::Suspended);
+    make_deltas(&mut group);
+    let removals: Vec<_> = objects(&group).iter().map(Seen::remove).collect();
+    for command in [vec![take("s")], removals, vec![drop_named("s")]].concat() {
+        group.run_unchecked(command).expect("it is done");
+    }
+    group.run(ReleaseKept { bucket: BUCKET }.into()).expect("they are released");
+    // The kept row, its queue entry, the envelope count, two garbage entries and the count of deltas; the bucket and its account.
+    wrote(&group, 6 * ReleaseKept::VERSIONS_MAX + 2);
+}
+
+// thin 11
+#[test]
+fn the_largest_step_of_purging_a_fork_of_deltas_fits() {
+    const PURGED: usize = 100;
+    let mut group = created(None, None);
+    set_versioning(&mut group, VersioningState::Suspended);
+    for number in 0..=PURGED {
+        let attachments = attachments(number, VersionLock::default());
+        let put = PutObject { attachments, ..plain(&key(number), 100 + number as u64) };
+        group.run_unchecked(put.into()).expect("it is stored");
+    }
+    make_deltas(&mut group);
+    let removals: Vec<_> = objects(&group).iter().map(Seen::remove).collect();
+    fork(&mut group, FORK);
+    for command in removals {
+        group.run_unchecked(command).expect("it is removed");
+    }
+    release_all(&mut group);
+    group.now = group.now.plus_millis(2_000);
+    group.run(DiscardFork { bucket: FORK }.into()).expect("it has expired");
+    group.run(PurgeBucket { bucket: FORK }.into()).expect("it takes a step");
+    // Version, tags, id, envelope count, two garbage entries and the count of deltas; the bucket and its fork.
+    let rows = 7 * PURGED + 2;
+    wrote(&group, rows);
+    assert!(rows + PURGED + EXPIRED_ROWS + JOB_ROWS <= ROWS_MAX, "each may also have been given an ACL");
+}
+
 // erasure 37
 #[test]
 fn the_largest_discard_of_staged_data_fits() {
@@ -349,19 +454,16 @@ fn the_largest_discard_of_staged_data_fits() {
 #[test]
 fn the_largest_steps_of_a_mirror_fit() {
     const VERSIONS: usize = AdvanceMirror::VERSIONS_MAX;
-    let fits = |pair: &mut Pair| {
-        let step = advance(pair.next_step(VERSIONS));
+    let fits = |pair: &mut Pair, count: usize, base_rows: usize| {
+        let step = advance(pair.next_step(count));
         pair.mirror.run(step).expect("it is applied");
         let written = pair.mirror.written.iter().filter(|row| !row.starts_with(RowKind::Live.tag())).count();
         // Each change may also forget two removals, of four rows each.
-        let worst = written + VERSIONS * (LIVE_ROWS + 8) + EXPIRED_ROWS;
-        assert!(
-            written > 8 * VERSIONS && worst <= ROWS_MAX,
-            "{written} rows were written, and {worst} may be"
-        );
+        let worst = written + count * (LIVE_ROWS + 8 + base_rows) + EXPIRED_ROWS;
+        assert!(written > 8 * count && worst <= ROWS_MAX, "{written} rows were written, and {worst} may be");
     };
     let mut pair = Pair::new(bucket(VERSIONS, VersioningState::Suspended), 60);
-    fits(&mut pair);
+    fits(&mut pair, VERSIONS, 0);
     pair.catch_up();
     follow(&mut pair.mirror, "r");
     for number in 0..VERSIONS {
@@ -373,5 +475,6 @@ fn the_largest_steps_of_a_mirror_fit() {
         }
         .into()]);
     }
-    fits(&mut pair);
+    // The version that a change replaces may be a delta, which gives up its base (thin 11).
+    fits(&mut pair, AdvanceMirror::CHANGES_PROPOSED_MAX, 2);
 }

@@ -66,7 +66,7 @@ trait Item: Clone + Send + Sync {
 
     /// Most items of a command that has it.
     fn batch_max(&self) -> usize {
-        AdvanceMirror::VERSIONS_MAX
+        AdvanceMirror::CHANGES_PROPOSED_MAX
     }
 }
 
