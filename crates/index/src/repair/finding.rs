@@ -69,6 +69,8 @@ pub enum Finding {
     Targets,
     /// The bucket's lifecycle rules were paused.
     LifecyclePaused(BucketName),
+    /// The bucket's setting for thin versions may be lost or stale, and is off.
+    Thinning(BucketName),
     /// Identity rows with these names may be missing.
     Identities { from: Option<Vec<u8>>, to: Option<Vec<u8>> },
     /// The identity row may be stale. It was removed if it grants access.

@@ -237,11 +237,13 @@ impl<'a> Repair<'a> {
         self.settle_snapshots()?;
         self.settle_mirrors()?;
         self.note_coded_blobs()?;
+        self.follow_rewrites()?;
         self.restore_manifests()?;
         self.repair_data()?;
         self.settle_nameless_shards()?;
+        let last_old = BucketId(self.group.last_bucket.max(self.rules.last_bucket.0));
         self.adopt_nameless_data()?;
-        self.settle_thinning()?;
+        self.settle_thinning(last_old)?;
         self.drop_stripes_without_data()?;
         self.derive_from_stripes()?;
         self.delete_under(&[NOTES])?;

@@ -1,11 +1,12 @@
 //! Derives the references of deltas to their bases, and which buckets have thin versions (thin 6, 20).
 
-use super::{Note, Repair, bucket_of, decode, field};
+use super::{Finding, Note, Repair, bucket_of, decode, field, malformed};
 use crate::keys::{self, RowKind};
-use crate::records::{DeltaCount, ManifestRecord, ThinningRecord};
+use crate::records::{BucketRecord, DeltaCount, KeptRecord, ManifestRecord, ThinningRecord, VersionBody};
 use crate::rows::RowsError;
 use crate::store::data::deltas;
 use crate::store::{load, version_in};
+use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, ManifestId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +36,54 @@ impl Repair<'_> {
         Ok(())
     }
 
+    /// Gives each stale, encrypted version whose manifest is gone a rewritten one of the same data. Only the version's envelope opens
+    /// that, so adopting it would lose the content.
+    pub(super) fn follow_rewrites(&mut self) -> Result<(), RowsError> {
+        let mut waiting: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        self.each_stored_version(|repair, row, value| {
+            let version = version_in(row, value.clone())?;
+            if let Some((id, envelope)) = version.object().and_then(|it| it.manifest).zip(version.envelope())
+                && repair.is_stale(row)?
+                && !repair.has(&keys::manifest(id))?
+                && !repair.is_in_doubt(&keys::manifest(id))?
+            {
+                waiting.entry(envelope.identity.0).or_default().push((row.to_vec(), value));
+            }
+            Ok(())
+        })?;
+        if waiting.is_empty() {
+            return Ok(());
+        }
+        self.note_garbage()?;
+        self.each(RowKind::Manifest.tag(), |repair, row, value| {
+            let (id, manifest) =
+                (ManifestId::from_bytes(field(row, 1)?), decode::<ManifestRecord>(row, value)?);
+            if let Some(encryption) = manifest.rewritten.and(manifest.encryption)
+                && !repair.is_stale(row)?
+                && !repair.has(&Note::Garbage.of(id.as_bytes()))?
+            {
+                for (row, value) in waiting.remove(&encryption.identity.0).unwrap_or_default() {
+                    repair.set_manifest(row, value, id)?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn set_manifest(&mut self, row: Vec<u8>, value: Bytes, id: ManifestId) -> Result<(), RowsError> {
+        let mut version = version_in(&row, value.clone())?;
+        if let VersionBody::Object(object) = &mut version.body {
+            object.manifest = Some(id);
+        }
+        if row.starts_with(RowKind::Kept.tag()) {
+            let kept = KeptRecord { version, ..decode(&row, value)? };
+            self.save(row, &kept);
+        } else {
+            self.save(row, &version);
+        }
+        Ok(())
+    }
+
     /// Whether only deltas use the manifest, and a version of it may be lost.
     pub(super) fn is_base_in_doubt(&self, id: ManifestId) -> Result<bool, RowsError> {
         let deltas = deltas(self.rows, id)?;
@@ -50,7 +99,8 @@ impl Repair<'_> {
     }
 
     /// Has the job of each bucket with thin versions look at them again. A setting that may be stale is turned off.
-    pub(super) fn settle_thinning(&mut self) -> Result<(), RowsError> {
+    /// Buckets after `last_old` were created by this repair, and so have lost no setting.
+    pub(super) fn settle_thinning(&mut self, last_old: BucketId) -> Result<(), RowsError> {
         if self.group.level < FormatLevel::Six {
             return Ok(());
         }
@@ -58,6 +108,7 @@ impl Repair<'_> {
             if repair.is_stale(row)? {
                 let record = ThinningRecord { setting: Default::default(), ..decode(row, value)? };
                 repair.save(row.to_vec(), &record);
+                repair.report_thinning(RowKind::Thinning.bucket_of(row).ok_or_else(|| malformed(row))?)?;
             }
             Ok(())
         })?;
@@ -74,10 +125,20 @@ impl Repair<'_> {
             Ok(())
         })?;
         for bucket in buckets {
-            let mut record: ThinningRecord = load(self.rows, &keys::thinning(bucket))?.unwrap_or_default();
+            let found: Option<ThinningRecord> = load(self.rows, &keys::thinning(bucket))?;
+            if found.is_none() && bucket.0 <= last_old.0 {
+                self.report_thinning(bucket)?;
+            }
+            let mut record = found.unwrap_or_default();
             record.arrivals += 1;
             self.save(keys::thinning(bucket), &record);
         }
+        Ok(())
+    }
+
+    fn report_thinning(&mut self, bucket: BucketId) -> Result<(), RowsError> {
+        let record: Option<BucketRecord> = load(self.rows, &keys::bucket(bucket))?;
+        record.into_iter().for_each(|record| (self.report)(Finding::Thinning(record.name)));
         Ok(())
     }
 }

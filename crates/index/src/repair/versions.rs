@@ -7,7 +7,7 @@ use crate::live::{Step, Tree};
 use crate::records::{BucketPhase, TagsRecord, VersionBody, VersionRecord};
 use crate::rows::RowsError;
 use crate::store::{carried, indexed_sequence, load, newest, rows_under};
-use esker_types::{BucketLock, LegalHold, Sequence, VersionId, VersionLock, VersioningState};
+use esker_types::{BucketLock, FormatLevel, LegalHold, Sequence, VersionId, VersionLock, VersioningState};
 use std::ops::Bound;
 
 impl Repair<'_> {
@@ -112,8 +112,10 @@ impl Repair<'_> {
         if !self.is_stale(row)? || !(self.has(&Note::Garbage.of(manifest.as_bytes()))? || is_gone()?) {
             return Ok(false);
         }
-        let may_be_encrypted =
-            version.envelope().is_none() && !rows_under(self.rows, &keys::envelope_count(""), 1)?.is_empty();
+        let counts = keys::envelope_count("");
+        let may_lack_counts = self.group.level >= FormatLevel::Four && self.is_damaged(&counts);
+        let may_be_encrypted = version.envelope().is_none()
+            && (may_lack_counts || !rows_under(self.rows, &counts, 1)?.is_empty());
         Ok(!may_be_encrypted && !self.may_be_thinned(bucket_of(row)?)?)
     }
 

@@ -8,6 +8,7 @@ mod mirrors;
 mod snapshots;
 mod stripes;
 mod targets;
+mod thin;
 
 use crate::support::commands::{command, opening};
 use crate::support::deliveries;

@@ -192,6 +192,9 @@ pub(crate) fn line(finding: &Finding) -> String {
                 "changed: {bucket}: its lifecycle rules are paused until `esker lifecycle resume {bucket}`"
             )
         }
+        Finding::Thinning(bucket) => {
+            format!("changed: {bucket}: its thinning is off, since the setting is in doubt; see `esker thin set`")
+        }
         Finding::Identities { from, to } => format!(
             "in doubt: users, keys and policies, including Deny statements, may be lost (identity rows: {}). Check them before \
              clients connect",
