@@ -52,6 +52,7 @@ pub struct Trial {
     /// The cluster.
     pub cluster: Cluster,
     bucket: String,
+    seed: u64,
     down: BTreeSet<usize>,
     /// How long it took to be whole again, each time.
     recoveries: Vec<Duration>,
@@ -119,6 +120,7 @@ impl Trial {
             coding: None,
             cluster,
             bucket,
+            seed,
             down,
             recoveries,
             _turn: turn,
@@ -137,6 +139,13 @@ impl Trial {
     pub fn follow_changes(&mut self) {
         let features = self.features.as_ref().expect("released binaries have no feed");
         self.follower = Some(features.follow(&self.bucket));
+    }
+
+    /// Has a further bucket's versions thinned from now on. All nodes must be up, now and at the end.
+    #[track_caller]
+    pub fn thin_versions(&mut self) {
+        let features = self.features.as_mut().expect("released binaries thin nothing");
+        features.start_thinning(&self.cluster, &self.bucket, self.seed);
     }
 
     /// Sends that bucket's events to queues and to a webhook that is down. In the end they must match the bucket's versions.
@@ -355,6 +364,7 @@ impl Trial {
             coding: _,
             cluster,
             bucket,
+            seed: _,
             down,
             recoveries,
             _turn,

@@ -10,6 +10,7 @@ async fn leaders_of_further_groups_are_killed_while_replicas_move_to_a_new_node(
     let mut trial = Trial::start_in_groups("three groups at 2+1", options, KeyRing::Present, "2+1", Some(3));
     trial.subscribe();
     trial.follow_changes();
+    trial.thin_versions();
     let added = trial.cluster.add();
     trial.cluster.await_ready();
     trial.use_gateway(added);

@@ -25,6 +25,7 @@ async fn each_node_in_turn_is_killed_and_nothing_acknowledged_is_lost() {
     make_bucket(trial.cluster.node(0).s3(), "applications");
     trial.subscribe();
     trial.follow_changes();
+    trial.thin_versions();
     let mut degraded_reads = 0;
     for victim in 0..3 {
         // Not through the victim: an SDK does not retry a download that breaks off.

@@ -1,4 +1,5 @@
-//! Clients that use encryption, Object Lock, lifecycle rules, jobs, snapshots and imports beside the plain load, and check what these promise.
+//! Clients that use encryption, Object Lock, lifecycle rules, jobs, snapshots, thinning and imports beside the plain load, and check what
+//! these promise.
 //!
 //! Each feature has a thread and a bucket. Unlike the plain clients they move on to a gateway that answers. A request
 //! without a definite answer is retried if that is harmless; otherwise nothing is claimed about what it touched.
@@ -12,6 +13,7 @@ mod retention;
 mod session;
 mod sharing;
 mod snapshots;
+mod thinning;
 mod trigger;
 mod undo;
 
@@ -33,6 +35,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
+use thinning::Thinning;
 use trigger::Trigger;
 use undo::Undo;
 
@@ -110,6 +113,13 @@ impl Features {
     pub fn follow(&self, bucket: &str) -> Follower {
         // It makes no random choices.
         Follower::start(Session::new(self.shared.clone(), 0), bucket.to_owned())
+    }
+
+    /// Starts a client whose versions are thinned. A rewrite needs all nodes, so none may be down at the end.
+    #[track_caller]
+    pub fn start_thinning(&mut self, cluster: &Cluster, prefix: &str, seed: u64) {
+        let thinning = Thinning::prepare(cluster.node(0), format!("{prefix}-thin"));
+        self.clients.push(("thinning", spawn(thinning, Session::new(self.shared.clone(), seed))));
     }
 
     /// Has a gateway start an undo job, so that a fault which follows at once interrupts it. Gives up soon if the gateway
