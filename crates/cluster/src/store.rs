@@ -1,6 +1,7 @@
 //! The cluster's blobs, as the other roles use them.
 
 use crate::damage::DamageSink;
+use crate::deadline::within;
 use crate::delete::delete;
 use crate::nodes::StorageNodes;
 use crate::read::{ReadOptions, Reader};
@@ -20,11 +21,15 @@ use esker_rpc::{
     StoredBlob, StripeCondition, Unconfirmed,
 };
 use esker_types::{BlobId, ByteRange};
+use futures::future::try_join_all;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::Semaphore;
 
 /// How often a write is tried if the blob's placement group keeps moving.
 const ATTEMPTS_MAX: usize = 3;
+const PROBE_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Deadlines and limits.
 #[derive(Clone, Copy, Debug, Default)]
@@ -166,6 +171,16 @@ impl BlobStore for ReplicatedStore {
         let view = self.views.placed().await.map_err(no_view)?;
         let replicas = view.placements().first().map_or(1, |state| state.replicas.len() as u64);
         Ok(Redundancy { replicas, code: view.code() })
+    }
+
+    async fn confirm_nodes(&self) -> Result<(), StorageError> {
+        let view = &self.views.placed().await.map_err(no_view)?;
+        let named: BTreeSet<_> = view.placements().iter().flat_map(|state| &state.replicas).collect();
+        let ask = |&node| async move {
+            let answer = within(PROBE_DEADLINE, async { self.nodes.get(view, node)?.stat(&[]).await }).await;
+            answer.map_err(|_| StorageError::Unavailable(format!("node {node} is away")))
+        };
+        try_join_all(named.into_iter().map(ask)).await.map(drop)
     }
 
     async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {

@@ -120,6 +120,11 @@ pub trait BlobStore: Send + Sync + 'static {
         Ok(Redundancy { replicas: 1, code: None })
     }
 
+    /// Fails unless every node that is to have replicas answers now. It spares work that needs them all, and promises nothing.
+    async fn confirm_nodes(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Reads back all shards of a stripe that [`put`](Self::put) returned, and fails unless each is intact (erasure 39).
     async fn confirm(&self, _blob: BlobId, _stripe: &StripeRecord) -> Result<(), StorageError> {
         Err(StorageError::Failed("this store has no shards".to_owned()))

@@ -149,7 +149,7 @@ impl Pass<'_> {
     /// A record outlasts the data's return, so it is only a reason to read the bytes.
     async fn has_recorded_loss(&self, manifest: Option<&ManifestRecord>) -> Result<bool, S3Error> {
         let metadata = &self.cx.filler.objects.metadata;
-        for extent in manifest.map_or(&[][..], ManifestRecord::extents) {
+        for extent in manifest.map_or(Vec::new(), |it| it.needed_extents().copied().collect()) {
             if metadata.ask(extent.data.group(), GetLoss { data: extent.data }).await? != LossState::None {
                 return Ok(true);
             }

@@ -136,6 +136,7 @@ impl Thinner {
             route,
             prefix: given.get("prefix").unwrap_or_default(),
             rules: Rules { setting, judged: Sequence(0), ripe: Sequence(u64::MAX), forced: Forced::None },
+            retried: &[],
             limit: ESTIMATE_VERSIONS_PER_PAGE,
             is_dry: true,
             // Somebody is waiting for it.

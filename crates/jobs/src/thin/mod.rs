@@ -17,7 +17,7 @@ use crate::job::{Found, SharedKind, Step, StepError, shorten};
 use esker_client::api::thin::Goal;
 use esker_env::Load;
 use esker_index::command::{ChangeThinning, ThinningChange};
-use esker_index::query::{GetThinning, ListThinning, Thinning};
+use esker_index::query::{GetThinning, Thinning};
 use esker_objects::Objects;
 use esker_objects::metadata::MetadataClient;
 use esker_objects::refusal::s3_error;
@@ -62,15 +62,6 @@ impl Job {
     fn route(&self) -> Route {
         Route { bucket: self.bucket.bucket, group: self.group }
     }
-}
-
-/// The buckets of a group that may have thin versions, after this one.
-async fn buckets_after(
-    objects: &Objects,
-    group: GroupId,
-    after: Option<BucketId>,
-) -> Result<Vec<Thinning>, S3Error> {
-    objects.metadata.ask(group, ListThinning { after, limit: BUCKETS_PER_PAGE }).await
 }
 
 impl Thinner {
@@ -131,6 +122,7 @@ impl Thinner {
             route: job.route(),
             prefix: "",
             rules: running.rules(&job.bucket),
+            retried: &job.progress.failed,
             limit: VERSIONS_PER_PAGE,
             is_dry: false,
             load: &self.load,

@@ -50,6 +50,7 @@ pub(super) struct Holding {
     /// Whether this pass has made it a base for the stranded deltas that follow.
     is_released: bool,
     has_failed: bool,
+    is_retried: bool,
 }
 
 impl Holding {
@@ -126,10 +127,18 @@ impl History {
                     superseded: form.superseded,
                     is_released: false,
                     has_failed: false,
+                    is_retried: false,
                 }),
             }
         }
         History { rules, holdings, deltas }
+    }
+
+    /// Takes the versions with these sequences again, whatever was judged.
+    pub(super) fn retry(&mut self, sequences: &[u64]) {
+        for holding in &mut self.holdings {
+            holding.is_retried = holding.sequences.iter().any(|made| sequences.contains(&made.0));
+        }
     }
 
     /// What to try with a holding, once the newer ones are settled.
@@ -164,7 +173,7 @@ impl History {
         if !is_included || is_shared(holding) || self.deltas_of(holding.newest.manifest) > 0 {
             return None;
         }
-        let is_due = |change: Sequence| judged < change && change <= ripe;
+        let is_due = |change: Sequence| (judged < change || holding.is_retried) && change <= ripe;
         let wants_base = setting.history && holding.superseded.is_some_and(is_due);
         let may_compress =
             form == Form::Whole && (wants_base || (setting.compress && is_due(holding.newest.sequence)));

@@ -31,6 +31,8 @@ pub(super) struct Progress {
     mark: Mark,
     /// What was written or superseded up to this sequence has been sampled.
     judged: u64,
+    /// Except for the versions with these sequences, which failed.
+    pub(super) failed: Vec<u64>,
     /// The bucket's count of arrivals when the last finished pass began.
     arrivals: u64,
     /// Whether there may be thin versions that the last census lacks, because a pass was dropped or has missed some.
@@ -173,6 +175,7 @@ impl Progress {
             self.judged = if *has_missed { running.judged } else { running.ripe };
             (self.arrivals, self.is_unsurveyed) = (running.arrivals, *has_missed);
             self.last = Some(running.shown());
+            self.failed = running.tally.failed;
         }
     }
 }

@@ -2,11 +2,11 @@
 //!
 //! Nothing ties such a base to the key that it had. So this frees all of a group's, and its verdict rests on which are still there.
 
+use super::VERSIONS_PER_PAGE;
 use super::plan::{Forced, Rules};
 use super::step::{Cursor, Tally, Walker};
-use super::{VERSIONS_PER_PAGE, buckets_after};
 use esker_env::Load;
-use esker_index::query::{BaseEntry, ListBases};
+use esker_index::query::{BaseEntry, ListBases, ListThinning};
 use esker_objects::Objects;
 use esker_objects::route::Route;
 use esker_s3::{ErrorCode, S3Error};
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 /// Their ids are part of a job's cursor.
 const BASES_PER_PAGE: usize = 100;
+const SUSPECTS_MAX: usize = 3;
 
 type Id = [u8; 16];
 
@@ -31,6 +32,8 @@ pub(crate) struct Release {
     at: Option<(u64, Cursor)>,
     /// How many bases have outlasted their walk.
     pub(crate) left: u64,
+    /// The first buckets that may be why.
+    pub(crate) suspects: Vec<String>,
 }
 
 impl Release {
@@ -58,13 +61,14 @@ impl Release {
             self.left += page.iter().filter(|base| self.awaited.contains(&id(base))).count() as u64;
             after = Some(page.last().map_or(last, id));
         }
-        *self = Release { done: Some(last), left: self.left, ..Release::default() };
+        (self.done, self.awaited, self.walked) = (Some(last), Vec::new(), None);
         Ok(true)
     }
 
     /// Rewrites the stranded deltas of one page. Returns false after the last bucket.
     async fn walk(&mut self, objects: &Objects, group: GroupId) -> Result<bool, S3Error> {
-        let buckets = buckets_after(objects, group, self.walked.map(BucketId)).await?;
+        let buckets =
+            objects.metadata.ask(group, ListThinning { after: self.walked.map(BucketId), limit: 1 }).await?;
         let Some(bucket) = buckets.first() else { return Ok(false) };
         let (id, none) = (bucket.bucket.0, Sequence(0));
         let walker = Walker {
@@ -78,21 +82,30 @@ impl Release {
                 ripe: none,
                 forced: Forced::Stranded,
             },
+            retried: &[],
             limit: VERSIONS_PER_PAGE,
             is_dry: false,
             load: &Load::default(),
         };
         let after = self.at.clone().filter(|(walked, _)| *walked == id).map(|(_, after)| after);
-        let next = match bucket.is_filling {
-            true => Ok(None),
-            false => walker.step(after, &mut Tally::default()).await,
-        };
+        let mut tally = Tally::default();
+        let next = if bucket.is_filling { Ok(None) } else { walker.step(after, &mut tally).await };
+        let name = bucket.name.to_string();
+        if (bucket.is_filling || tally.census.stranded.count > 0)
+            && self.suspects.len() < SUSPECTS_MAX
+            && !self.suspects.contains(&name)
+        {
+            self.suspects.push(name.clone());
+        }
         match next {
             Ok(Some(next)) => self.at = Some((id, next)),
             Ok(None) => (self.walked, self.at) = (Some(id), None),
             // The bucket is gone, or has a new setting, which the next step reads.
             Err(error) if matches!(error.code, ErrorCode::NoSuchBucket | ErrorCode::OperationAborted) => {}
-            Err(error) => return Err(error),
+            Err(error) => {
+                let message = format!("Deltas in the bucket {name} can't be rewritten. {}", error.message);
+                return Err(S3Error::message(error.code, message));
+            }
         }
         Ok(true)
     }

@@ -13,10 +13,16 @@ use esker_rpc::Redundancy;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, Sequence};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
 /// A step ends with the key at which it has taken on so many bytes.
 const STEP_BYTES: u64 = 256 << 20;
+/// It ends within a key once it has been rewriting that for so long.
+const KEY_TIME: Duration = Duration::from_mins(5);
+/// After more failures, the next pass takes all that this one took.
+const RETRIED_MAX: usize = 100;
 const FAILURES_NAMED_MAX: usize = 10;
 const FAILURE_BYTES_MAX: usize = 256;
 
@@ -32,6 +38,8 @@ pub(crate) struct Tally {
     pub(crate) stored_before: u64,
     /// Whether any version was passed over because it changed meanwhile.
     pub(crate) has_missed: bool,
+    /// The sequences of the versions that failed. The next pass tries them again, so that the status keeps showing them.
+    pub(crate) failed: Vec<u64>,
 }
 
 /// One bucket's versions, and what to do with them.
@@ -42,6 +50,8 @@ pub(crate) struct Walker<'a> {
     pub(crate) route: Route,
     pub(crate) prefix: &'a str,
     pub(crate) rules: Rules,
+    /// The sequences of versions that are taken although earlier passes have covered them.
+    pub(crate) retried: &'a [u64],
     /// Most versions of a page, and so of one key that are planned together.
     pub(crate) limit: usize,
     /// Whether samples stand in for rewrites.
@@ -50,72 +60,93 @@ pub(crate) struct Walker<'a> {
 }
 
 impl Walker<'_> {
-    /// Works on whole keys after the cursor. Returns where to continue; none at the end. It is safe to repeat.
+    /// Works on the keys after the cursor. Returns where to continue; none at the end. It is safe to repeat.
     pub(crate) async fn step(
         self,
-        after: Option<Cursor>,
+        mut after: Option<Cursor>,
         tally: &mut Tally,
     ) -> Result<Option<Cursor>, S3Error> {
-        let after = after.map(|(key, sequence)| (key, Sequence(sequence)));
-        let query =
-            ListForms { bucket: self.route.bucket, prefix: self.prefix.to_owned(), after, limit: self.limit };
-        let page = self.objects.metadata.ask(self.route.group, query).await?;
-        let page = page.ok_or_else(|| no_such_bucket(self.bucket))?;
-        let mut keys = page.forms.chunk_by(|one, next| one.key == next.key).peekable();
-        let mut taken = 0;
-        while let Some(forms) = keys.next() {
-            taken += self.key(forms, tally).await?;
-            if taken >= STEP_BYTES && keys.peek().is_some() {
-                return Ok(Some((forms[0].key.to_string(), 0)));
+        let Walker { objects, bucket, route, limit, .. } = self;
+        let start = after.clone().map(|(key, sequence)| (key, Sequence(sequence)));
+        let query = ListForms { bucket: route.bucket, prefix: self.prefix.to_owned(), after: start, limit };
+        let page = objects.metadata.ask(route.group, query).await?.ok_or_else(|| no_such_bucket(bucket))?;
+        let (mut taken, redundancy) = (0, OnceCell::new());
+        for forms in page.forms.chunk_by(|one, next| one.key == next.key) {
+            if taken >= STEP_BYTES {
+                return Ok(after);
             }
+            let rewriter = Rewriter { objects, bucket, route, key: &forms[0].key };
+            let worker = Worker { rewriter, is_dry: self.is_dry, redundancy: &redundancy, base: None };
+            let Some(bytes) = self.key(forms, worker, tally).await? else {
+                return Ok(Some(after.unwrap_or_default()));
+            };
+            (taken, after) = (taken + bytes, Some((forms[0].key.to_string(), 0)));
         }
         Ok(page.next.map(|(key, sequence)| (key, sequence.0)))
     }
 
-    /// Returns the size of the versions that it has worked on.
-    async fn key(self, forms: &[StoredForm], tally: &mut Tally) -> Result<u64, S3Error> {
-        let (Walker { objects, bucket, route, .. }, key) = (self, &forms[0].key);
-        let (mut history, mut before, mut taken) = (History::new(forms, self.rules), Census::default(), 0);
+    /// Returns the size of the versions that it has worked on. None if it has stopped early, and the key is to be planned again.
+    async fn key(
+        self,
+        forms: &[StoredForm],
+        mut worker: Worker<'_>,
+        tally: &mut Tally,
+    ) -> Result<Option<u64>, S3Error> {
+        let mut history = History::new(forms, self.rules);
+        history.retry(self.retried);
+        let (mut before, mut taken, mut failed) = (Census::default(), 0, Vec::new());
         history.count(&mut before);
-        tally.stored_before += before.stored_bytes();
-        let rewriter = Rewriter { objects, bucket, route, key };
-        let mut worker = Worker { rewriter, is_dry: self.is_dry, base: None };
+        let (key_began, mut rewriting) = (Instant::now(), Duration::ZERO);
         for at in 0..history.holdings.len() {
             let Some(task) = history.task(at) else { continue };
-            let (holding, began) = (&history.holdings[at], Instant::now());
-            let count = holding.sequences.len() as u64;
-            taken += holding.newest.size;
-            match Box::pin(worker.attempt(holding, task)).await {
-                Ok((Rewrite::Done(manifest, stored), form)) => {
-                    history.replace(at, (manifest, stored), form);
-                    tally.census.rewritten += count;
-                }
-                Ok((Rewrite::TooLong, _)) => {}
-                Ok((Rewrite::Outdated, _)) => tally.has_missed = true,
-                Err(error) if !is_damage(&error) => return Err(error),
-                // The data of a version that was removed meanwhile is missing, too.
-                Err(_) if worker.is_outdated([Some(holding.seen()), task.base]).await? => {
-                    tally.has_missed = true
-                }
-                Err(_) => {
-                    let mut name = format!("{key} (version {})", holding.newest.id);
-                    tracing::warn!(%bucket, version = ?name, "a version can't be rewritten: it is unreadable or damaged");
-                    metrics::counter!(THIN_FAILURES).increment(count);
-                    shorten(&mut name, FAILURE_BYTES_MAX);
-                    tally.census.failed += count;
-                    tally.census.failures.push(name);
-                    tally.census.failures.truncate(FAILURES_NAMED_MAX);
-                    history.fail(at);
-                }
+            // Other buckets get their turn only between steps. All but the rewrites is done again, so those must have outweighed it.
+            if !self.is_dry && rewriting >= KEY_TIME.max(key_began.elapsed() / 2) {
+                return Ok(None);
             }
-            // One key can take hours, and the runner rests only between steps.
+            let (holding, began) = (&history.holdings[at], Instant::now());
+            taken += holding.newest.size;
+            let outcome = Box::pin(worker.attempt(holding, task)).await;
             let level = self.load.request_level();
             if level > LoadLevel::IDLE {
                 sleep(level.rest(began.elapsed())).await;
             }
+            match outcome {
+                Ok((Rewrite::Done(manifest, stored), form)) => {
+                    tally.census.rewritten += holding.sequences.len() as u64;
+                    history.replace(at, (manifest, stored), form);
+                    rewriting += began.elapsed();
+                }
+                Ok((Rewrite::TooLong, _)) => {}
+                Err(error) if !is_damage(&error) => return Err(error),
+                // The data of a version that was removed meanwhile is missing, too.
+                Err(_) if !worker.is_outdated([Some(holding.seen()), task.base]).await? => {
+                    failed.push(holding.clone());
+                    history.fail(at);
+                }
+                Ok((Rewrite::Outdated, _)) | Err(_) => tally.has_missed = true,
+            }
         }
+        failed.iter().for_each(|holding| tally.add_failure(self.bucket, holding));
+        tally.stored_before += before.stored_bytes();
         history.count(&mut tally.census);
-        Ok(taken)
+        Ok(Some(taken))
+    }
+}
+
+impl Tally {
+    fn add_failure(&mut self, bucket: &BucketName, Holding { newest, sequences, .. }: &Holding) {
+        let (mut name, count) = (format!("{} (version {})", newest.key, newest.id), sequences.len() as u64);
+        tracing::warn!(%bucket, version = ?name, "a version can't be rewritten: it is unreadable or damaged");
+        metrics::counter!(THIN_FAILURES).increment(count);
+        shorten(&mut name, FAILURE_BYTES_MAX);
+        self.census.failed += count;
+        self.census.failures.push(name);
+        self.census.failures.truncate(FAILURES_NAMED_MAX);
+        if self.failed.len() < RETRIED_MAX {
+            self.failed.push(newest.sequence.0);
+        } else {
+            self.has_missed = true;
+        }
     }
 }
 
@@ -128,6 +159,8 @@ fn is_damage(error: &S3Error) -> bool {
 struct Worker<'a> {
     rewriter: Rewriter<'a>,
     is_dry: bool,
+    /// Looked up once in a step.
+    redundancy: &'a OnceCell<Redundancy>,
     /// The base that was read last; none inside if it is unusable.
     base: Option<(Seen, Option<IndexedBase>)>,
 }
@@ -150,7 +183,9 @@ impl Worker<'_> {
         if let Some(seen) = task.base {
             self.read_base(seen).await?;
         }
-        if let Some((seen, Some(base))) = self.base.as_ref().filter(|(seen, _)| Some(*seen) == task.base) {
+        if let Some((seen, Some(base))) = self.base.as_ref().filter(|(seen, _)| Some(*seen) == task.base)
+            && base.suits(&original)
+        {
             let (shape, fits) = (Shape::Delta(base), |length| budget.suits_delta(length, compressed));
             let sampled = rewriter.sample(&original, shape).await?;
             let outcome = self.rewrite(holding, &original, (shape, sampled), &fits).await?;
@@ -225,8 +260,20 @@ impl Worker<'_> {
         Ok(false)
     }
 
+    /// Also fails while a node is away: every attempt would leave garbage on the others.
     async fn redundancy(&self) -> Result<Redundancy, S3Error> {
-        let found = self.rewriter.objects.blobs().redundancy().await;
-        found.map_err(|error| S3Error::message(ErrorCode::ServiceUnavailable, error.to_string()))
+        let found = self.redundancy.get_or_try_init(|| async {
+            let blobs = self.rewriter.objects.blobs();
+            if !self.is_dry {
+                blobs.confirm_nodes().await?;
+            }
+            blobs.redundancy().await
+        });
+        found.await.copied().map_err(|error| {
+            S3Error::message(
+                ErrorCode::ServiceUnavailable,
+                format!("Rewriting needs all storage nodes: {error}."),
+            )
+        })
     }
 }

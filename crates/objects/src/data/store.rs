@@ -105,10 +105,10 @@ async fn write_short<S: Source, T: Transform>(
     }
     pending.length = pieces.iter().map(|piece| piece.len() as u64).sum();
     let (id, length) = (BlobId { data: pending.data, chunk: 0 }, Some(pending.length));
-    let hint = PutHint { length, ..hint };
+    let (awaits_all, hint) = (hint.awaits_all, PutHint { length, ..hint });
     let stored = data.storage.put(id, hint, futures::stream::iter(pieces).map(Ok).boxed()).await;
     let stored = stored.and_then(|stored| accept(&pending.stripes, id, stored, length));
-    pending.late.extend(stored.map_err(|error| write_error(&error))?.late);
+    note_late(&mut pending, stored.map_err(|error| write_error(&error))?, awaits_all)?;
     pending.stripes.complete();
     Ok(pending)
 }
@@ -219,10 +219,7 @@ impl BlobWriter {
     async fn join_one(&mut self) -> Result<(), S3Error> {
         match self.puts.join_next().await {
             None => Ok(()),
-            Some(Ok(Ok(stored))) => {
-                self.pending.late.extend(stored.late);
-                Ok(())
-            }
+            Some(Ok(Ok(stored))) => note_late(&mut self.pending, stored, self.hint.awaits_all),
             Some(Ok(Err(error))) => Err(write_error(&error)),
             Some(Err(error)) => Err(write_error(&error.into())),
         }
@@ -250,6 +247,16 @@ impl BlobWriter {
         self.pending.stripes.complete();
         Ok(self.pending)
     }
+}
+
+/// Data that needs all its replicas fails at the first late one, before the rest of it has become garbage too.
+fn note_late(pending: &mut Pending, stored: StoredBlob, awaits_all: bool) -> Result<(), S3Error> {
+    if let Some(node) = stored.late.first().filter(|_| awaits_all) {
+        let message = format!("Rewriting needs all storage nodes, and node {node} is away, slow or full.");
+        return Err(S3Error::message(ErrorCode::ServiceUnavailable, message));
+    }
+    pending.late.extend(stored.late);
+    Ok(())
 }
 
 /// Stores one blob as its pieces arrive.

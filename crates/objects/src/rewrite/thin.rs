@@ -54,9 +54,11 @@ pub struct IndexedBase {
 }
 
 impl IndexedBase {
-    /// Which version it is.
-    pub fn seen(&self) -> Seen {
-        self.original.seen
+    /// Whether the index will let a version refer to it (thin 12).
+    pub fn suits(&self, version: &Original) -> bool {
+        let [own, other] = [&self.original, version]
+            .map(|it| it.record.envelope.as_deref().map(|it| (it.mode, &it.key_name, &it.context)));
+        own == other
     }
 }
 
@@ -157,11 +159,6 @@ impl Rewriter<'_> {
         let (length, size) = (pending.length, original.record.size);
         if !matches!(shape, Shape::Whole) && (length >= size || !fits(length)) {
             return Ok(Rewrite::TooLong);
-        }
-        if !pending.late.is_empty() {
-            let message =
-                "Rewriting needs all storage nodes, and one is away or slow. See esker admin status.";
-            return Err(S3Error::message(ErrorCode::ServiceUnavailable, message));
         }
         pending.stripes.stage_rest().await.map_err(s3_error)?;
         let (form, base) = match shape {

@@ -56,12 +56,13 @@ enum Stage {
     Survey,
     /// Only if nothing stays, which would otherwise become current again.
     Markers(Position),
-    /// Deltas that stay, or that other keys share, keep the bytes of their removed bases.
-    Bases(Pass, Release),
     Garbage(Pass),
     /// Collecting coded data makes its shards garbage of their own.
     Shards(Pass),
     Files(Pass),
+    /// Deltas that stay, or that other keys share, keep the bytes of their removed bases. It comes between the two passes: another
+    /// bucket's trouble then can't hold up the first, and a base whose version goes later counts as a holder that has gone meanwhile.
+    Bases(Pass, Release),
     Verdict(Pass),
 }
 
@@ -218,8 +219,9 @@ impl Erasing<'_> {
         let is_mirror = self.allowed.bucket()?.mirrored().is_some();
         let is_object = |version: &VersionEntry| version.record.object().is_some();
         let objects = &*self.jobs.objects;
-        let first_pass =
-            |had_holders| Stage::Bases(Pass { had_holders, ..Pass::default() }, Release::default());
+        let first_pass = |had_holders| {
+            Stage::Garbage(Pass { began_micros: objects.now().0, had_holders, ..Pass::default() })
+        };
         Ok(Some(match stage {
             Stage::Copies => {
                 self.report(|holder| holder.kind == HolderKind::Copy).await?;
@@ -263,12 +265,17 @@ impl Erasing<'_> {
                     return Ok(Some(Stage::Bases(pass, release)));
                 }
                 if release.left > 0 {
-                    let name = format!("the bases of deltas that could not be rewritten ({})", release.left);
+                    let buckets: String =
+                        release.suspects.iter().map(|name| format!(", see the bucket {name}")).collect();
+                    let name = format!(
+                        "the bases of deltas that could not be rewritten ({}{buckets})",
+                        release.left
+                    );
                     let remedy =
                         "They may have the data. See esker thin status, and erase again with --deleted.";
                     self.failures.push((name, remedy.to_owned()));
                 }
-                Stage::Garbage(Pass { began_micros: objects.now().0, ..pass })
+                Stage::Garbage(pass)
             }
             Stage::Garbage(mut pass) => {
                 let had_any = traces::collect_garbage(objects).await?;
@@ -288,7 +295,7 @@ impl Erasing<'_> {
                     return Ok(Some(Stage::Verdict(pass)));
                 }
                 let left = count_left(&self.report(|_| false).await?);
-                Stage::Garbage(Pass { is_last: true, left, ..pass })
+                Stage::Bases(Pass { is_last: true, left, ..pass }, Release::default())
             }
             Stage::Verdict(pass) => {
                 let holders = self.report(is_outstanding).await?;

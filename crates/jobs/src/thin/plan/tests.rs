@@ -154,6 +154,14 @@ fn what_was_sampled_is_shared_or_is_excluded_stays_whole() {
     assert_eq!(Vec::from_iter(census.skipped.into_keys()), reasons);
 }
 
+// thin 15
+#[test]
+fn a_version_that_failed_is_taken_again() {
+    let mut history = History::new(&Key::with(3).forms(), rules(BOTH, 3, 3));
+    history.retry(&[2]);
+    assert_eq!([0, 1, 2].map(|at| history.task(at).is_some()), [false, true, false]);
+}
+
 // thin 12
 #[test]
 fn a_base_has_the_sealing_of_its_delta() {
