@@ -4,11 +4,11 @@ use super::{SettingArgs, text};
 use crate::format::{bytes, fields};
 use crate::location::{LOCATION, Location, explicit};
 use crate::report::Report;
-use crate::{Error, follow, terminal, usage};
+use crate::{Error, follow, terminal};
 use clap::Args;
-use esker_client::Client;
 use esker_client::api::BucketUsage;
 use esker_client::api::thin::{Census, ThinSetting};
+use esker_client::{Client, Method, Request};
 use serde::Serialize;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -83,10 +83,11 @@ pub(super) async fn run(client: &Client, given: Estimate) -> Result<Report, Erro
     }
     let mut outcome = Outcome { bucket, prefix, setting, ..Outcome::default() };
     outcome.examine(client, (!given.all).then_some(TIME_MAX)).await?;
+    let usage = Request::bucket(Method::GET, &outcome.bucket).flag("esker-usage");
     outcome.total = match outcome.complete {
         true => Some(outcome.examined),
         // An operator may lack the permission to see usage.
-        false => (usage::of(client, &outcome.bucket).await.ok())
+        false => (client.json::<BucketUsage>(usage).await.ok())
             .and_then(|usage| outcome.examined.scaled_to(held(&usage, &outcome.prefix)?)),
     };
     Ok(Report::new(outcome.text(), &outcome))
