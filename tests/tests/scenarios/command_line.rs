@@ -111,6 +111,7 @@ fn every_command_prints_one_json_document() {
         changes,
         super::snapshots::commands,
         super::erase::commands,
+        super::thin_commands::commands,
         targets,
         super::mirrors::commands,
         lifecycle,

@@ -345,7 +345,7 @@ async fn a_store_whose_time_is_hours_ahead_erases() {
 }
 
 /// Adds a user with these statements, and returns what runs a command as that user.
-fn user(server: &Server, name: &str, statements: &Value) -> impl Fn(&str) -> Finished + use<> {
+pub(crate) fn user(server: &Server, name: &str, statements: &Value) -> impl Fn(&str) -> Finished + use<> {
     let dir = scratch_dir();
     let file = dir.path().join("policy.json");
     std::fs::write(&file, json!({"Version": "2012-10-17", "Statement": statements}).to_string())
