@@ -136,6 +136,25 @@ const REQUIRED: &[&str] = &[
     "replica of a group deleted",
     "copy between groups",
     "upload copied between groups",
+    "version compressed",
+    "delta stored",
+    "encrypted delta stored",
+    "version made whole",
+    "stranded delta rewritten",
+    "stranded delta given a new base",
+    "gateway killed in a rewrite",
+    "bucket expanded",
+    "bucket with deltas emptied",
+    "reader outlasted a rewrite",
+    "delta of several frames read",
+    "thin data coded",
+    "delta in a further group",
+    "delta read from a snapshot and forked",
+    "thin version mirrored",
+    "thin version rewrapped",
+    "thin version encrypted by a job",
+    "base of a held delta erased",
+    "delta restored",
 ];
 
 /// The required events that depend on so much chance that a short sweep may miss them.
@@ -168,6 +187,19 @@ const RARE: &[&str] = &[
     "replica of a group deleted",
     "copy between groups",
     "upload copied between groups",
+    // Only two of them thin versions.
+    "bucket expanded",
+    "bucket with deltas emptied",
+    "reader outlasted a rewrite",
+    "delta of several frames read",
+    "thin data coded",
+    "delta in a further group",
+    "delta read from a snapshot and forked",
+    "thin version mirrored",
+    "thin version rewrapped",
+    "thin version encrypted by a job",
+    "base of a held delta erased",
+    "delta restored",
 ];
 
 /// Events that a sweep only counts. So few seeds can reach them that one part of a long sweep, 250 seeds, may miss them.

@@ -37,6 +37,9 @@ struct Cli {
     /// Have each seed fill disks of random sizes, and then fail, replace, add and drain some.
     #[arg(long, conflicts_with_all = ["scale", "coverage", "twice", "mutant", "groups", "trace"])]
     room: bool,
+    /// Skip the seeds that thin no versions.
+    #[arg(long, conflicts_with_all = ["seed", "scale", "room"])]
+    thin: bool,
     /// Stop after so many seconds, however many seeds are left.
     #[arg(long, value_name = "SECONDS")]
     within: Option<u64>,
@@ -196,6 +199,9 @@ fn many(ranges: &[Range<u64>], cli: &Cli) -> ExitCode {
     let worker = || {
         while limit.is_none_or(|limit| began.elapsed() < limit) {
             let Some(seed) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next() else { return };
+            if cli.thin && !Features::thins(seed, cli.mutant) {
+                continue;
+            }
             ran.fetch_add(1, Ordering::Relaxed);
             let can_show_mutant = cli.mutant.is_none_or(|mutant| Features::can_show(seed, mutant));
             if can_show_mutant && !seed_passes(seed, cli, &coverage) {

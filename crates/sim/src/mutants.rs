@@ -8,14 +8,14 @@ use esker_index::command::{
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, FindUnheld, GetFeed, Query};
+use esker_index::query::{Answer, FindUnheld, Form, GetFeed, Query};
 use esker_index::records::{HistoryRecord, Record as _, ShardRef, StripeRecord};
 use esker_kv::{Batch, Durability, Engine as _};
 use esker_objects::mutant::Mutant as Switch;
 use esker_rpc::testing::{Delegate, MetadataDelegate};
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, Proposer,
-    PutHint, Storage, StorageError, StoredBlob, Unconfirmed,
+    PutHint, Redundancy, Storage, StorageError, StoredBlob, Unconfirmed,
 };
 use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, VersionLock};
 use futures::StreamExt as _;
@@ -79,6 +79,14 @@ pub enum Mutant {
     LenientViews,
     /// Removals of users and keys are not recorded, so a start with a file brings them back.
     ReviveRevoked,
+    /// A rewrite commits although some replicas of its data are late.
+    RewriteLate,
+    /// A reader takes a rewritten manifest for other content, and does not continue in it.
+    ForgetOrigins,
+    /// The job that thins versions takes every base for a version of its key.
+    KeepStranded,
+    /// Erasing overlooks the bases that only deltas use.
+    KeepBases,
 }
 
 impl Mutant {
@@ -127,24 +135,36 @@ pub fn unpause_lifecycle(machines: &[Arc<Machine>]) -> Result<(), String> {
 }
 
 /// Blobs whose late replicas are kept secret.
-pub struct ForgetLate(pub Arc<dyn BlobStore>);
+pub struct ForgetLate {
+    /// The real store.
+    pub blobs: Arc<dyn BlobStore>,
+    /// Decides whether that goes for all blobs, or those of rewrites.
+    pub mutant: Mutant,
+}
 
 #[async_trait]
 impl BlobStore for ForgetLate {
     async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
-        Ok(StoredBlob { late: Vec::new(), ..self.0.put(blob, hint, body).await? })
+        let forgets = self.mutant == Mutant::ForgetLate || hint.awaits_all;
+        let mut stored = self.blobs.put(blob, hint, body).await?;
+        stored.late.retain(|_| !forgets);
+        Ok(stored)
+    }
+
+    async fn redundancy(&self) -> Result<Redundancy, StorageError> {
+        self.blobs.redundancy().await
     }
 
     async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {
-        self.0.confirm(blob, stripe).await
+        self.blobs.confirm(blob, stripe).await
     }
 
     async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
-        self.0.get(blob, range).await
+        self.blobs.get(blob, range).await
     }
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
-        self.0.delete(blobs).await
+        self.blobs.delete(blobs).await
     }
 }
 
@@ -294,7 +314,7 @@ impl MetadataDelegate for SkipReaders {
     }
 }
 
-/// A metadata layer that drops part of what gateways propose.
+/// A metadata layer that drops part of what gateways propose, or are told.
 pub struct Forgetful {
     /// The right one.
     pub metadata: Arc<dyn Metadata>,
@@ -341,6 +361,29 @@ impl MetadataDelegate for Forgetful {
             _ => {}
         }
         self.metadata.propose(group, proposal).await
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        let mut answer = self.metadata.query(group, query).await?;
+        match (self.mutant, &mut answer) {
+            (Mutant::ForgetOrigins, Answer::GetStoredVersion(Some(stored))) => {
+                let own = stored.record.object().and_then(|object| object.manifest);
+                let rewritten = stored.manifest.as_mut().and_then(|manifest| manifest.rewritten.as_mut());
+                if let Some((own, rewritten)) = own.zip(rewritten) {
+                    rewritten.origin = own;
+                }
+            }
+            (Mutant::KeepStranded, Answer::ListForms(Some(page))) => {
+                for form in &mut page.forms {
+                    if let Form::Delta(base) = &mut form.form {
+                        base.version.get_or_insert(form.sequence);
+                    }
+                }
+            }
+            (Mutant::KeepBases, Answer::ListBases(bases)) => bases.clear(),
+            _ => {}
+        }
+        Ok(answer)
     }
 }
 

@@ -238,6 +238,9 @@ impl Run {
                 "salvage restored"
             });
         }
+        if run.cluster.oracle.counts().contains_key("delta restored") {
+            original.oracle.saw("delta restored");
+        }
         if run.cluster.oracle.counts().contains_key("version expired") {
             original.oracle.saw("restored version expired once resumed");
         }

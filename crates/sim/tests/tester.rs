@@ -207,6 +207,34 @@ fn starts_that_revive_a_revoked_user_or_key_are_found() {
     found("revive-revoked", "210..410", "a start has brought back");
 }
 
+// thin 4
+#[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
+fn rewrites_that_commit_with_late_replicas_are_found() {
+    found("rewrite-late", "0..200", "has not stored");
+}
+
+// thin 5
+#[test]
+#[ignore = "only with --long: it waits for garbage"]
+fn readers_that_a_rewrite_cuts_off_are_found() {
+    found("forget-origins", "0..200", "has cut off the reader");
+}
+
+// thin 16
+#[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
+fn deltas_that_stay_stranded_are_found() {
+    found("keep-stranded", "0..200", "a stranded delta");
+}
+
+// thin 16
+#[test]
+#[ignore = "only with --long: it waits for garbage"]
+fn erased_bytes_that_stay_in_a_base_are_found() {
+    found("keep-bases", "0..200", "has erased bytes");
+}
+
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
 #[test]
 fn a_sweep_that_misses_a_feature_fails() {

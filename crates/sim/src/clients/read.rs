@@ -5,8 +5,8 @@ use super::session::Session;
 use bytes::{Bytes, BytesMut};
 use esker_checker::{ReadOutcome, Value};
 use esker_index::query::Detail;
-use esker_index::records::ManifestBody;
-use esker_objects::data::ReadError;
+use esker_index::records::ManifestRecord;
+use esker_objects::data::{ReadError, VersionReader};
 use esker_objects::find_version::{Found, FoundObject, Wanted};
 use esker_rpc::StorageError;
 use esker_s3::S3Error;
@@ -71,7 +71,7 @@ impl Session {
             match self.data(&object, range).await {
                 Ok(found) if found == bytes(value)[index(range.first)..=index(range.last)] => {}
                 Ok(_) => return Err(wrong(format!("{range:?} was read with other bytes"))),
-                // The data may be gone if the version was removed or encrypted meanwhile.
+                // The data may be gone if the version was removed, encrypted or rewritten meanwhile.
                 Err(Unread::Wrong(what)) => {
                     let now = self.find(key, version.clone()).await?;
                     let is_same = now.is_some_and(|now| now.record == object.record);
@@ -110,7 +110,15 @@ impl Session {
         }
         let is_right = match (find(Detail::Manifest).await?, self.range(value, Portion::Whole)) {
             (Found::Object(object), Some(range)) if value_of(&object.record) == value => {
-                self.data(&object, range).await? == bytes(value)
+                match self.data(&object, range).await {
+                    // The data may be gone if the version was rewritten meanwhile.
+                    Err(Unread::Wrong(what)) => {
+                        let now = find(Detail::Manifest).await?;
+                        let is_moved = matches!(now, Found::Object(now) if now.record != object.record);
+                        return Err(if is_moved { Unread::Failed(what) } else { Unread::Wrong(what) });
+                    }
+                    read => read? == bytes(value),
+                }
             }
             (Found::Object(object), _) => value_of(&object.record) == value,
             _ => false,
@@ -118,7 +126,7 @@ impl Session {
         is_right.then_some(()).ok_or_else(|| Unread::Wrong(format!("it is not {value}")))
     }
 
-    pub(super) async fn find(
+    pub(crate) async fn find(
         &self,
         key: &ObjectKey,
         version: Option<VersionId>,
@@ -146,10 +154,18 @@ impl Session {
     }
 
     async fn data(&self, object: &FoundObject, range: ByteRange) -> Result<Bytes, Unread> {
+        Session::drain(self.open(object, range).await?).await
+    }
+
+    pub(crate) async fn open(&self, object: &FoundObject, range: ByteRange) -> Result<VersionReader, Unread> {
         // Every process has every key.
         let key = self.objects.object_key(object, None).map_err(|error| Unread::Wrong(error.to_string()))?;
         let manifest = object.manifest.clone().ok_or(Unread::Wrong("it has no manifest".to_owned()))?;
-        let mut reader = self.objects.try_read(object, manifest, key.as_ref(), range).await?;
+        Ok(self.objects.try_read(object, manifest, key.as_ref(), range).await?)
+    }
+
+    /// All that a reader has yet to give.
+    pub(crate) async fn drain(mut reader: VersionReader) -> Result<Bytes, Unread> {
         let mut all = BytesMut::new();
         while let Some(piece) = reader.try_next().await? {
             all.extend_from_slice(&piece);
@@ -157,12 +173,10 @@ impl Session {
         Ok(all.freeze())
     }
 
-    /// The blobs of a version, with their lengths.
+    /// The blobs of a version and of its base, with their lengths.
     pub async fn blobs_of(&self, key: &ObjectKey, version: VersionId) -> Result<Vec<(BlobId, u64)>, S3Error> {
         let manifest = self.find(key, Some(version)).await?.and_then(|object| object.manifest);
-        let Some(ManifestBody::Extents(extents)) = manifest.map(|manifest| manifest.body) else {
-            return Ok(Vec::new());
-        };
-        Ok(extents.iter().flat_map(|extent| blobs_of(extent.data, extent.length)).collect())
+        let extents = manifest.iter().flat_map(ManifestRecord::needed_extents);
+        Ok(extents.flat_map(|extent| blobs_of(extent.data, extent.length)).collect())
     }
 }

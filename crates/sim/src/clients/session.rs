@@ -1,6 +1,6 @@
 //! Direct calls to [`Objects`], for scenarios and checks that need more than a reply shows.
 
-use super::content::{INLINE_BYTES_MAX, bytes, headers, length, value_of};
+use super::content::{INLINE_BYTES_MAX, bytes, headers, length, revision, value_of};
 use super::removal;
 use crate::oracle::Oracle;
 use esker_checker::{Entry, Listed, Value};
@@ -56,6 +56,8 @@ pub struct Session {
     pub has_coding: bool,
     /// Whether the seed has mirrors.
     pub has_mirror: bool,
+    /// Whether the seed thins versions, which needs values that resemble each other.
+    pub has_thinning: bool,
 }
 
 /// What a write states besides its key and its value.
@@ -97,6 +99,14 @@ impl Session {
         Ok(self.objects.route(&self.bucket).await?.0.group)
     }
 
+    /// Asks the bucket's group if it seems to be below the newest level. A process that runs no jobs hears of it in no other way.
+    pub async fn learn_level(&self) -> Result<(), S3Error> {
+        if self.objects.metadata.level(self.group().await?) < FormatLevel::NEWEST {
+            self.objects.bucket(&self.bucket).await?;
+        }
+        Ok(())
+    }
+
     /// The answers of all open groups, one after the other.
     pub async fn ask_groups<Q: TypedQuery + Clone>(&self, query: Q) -> Result<Vec<Q::Answer>, S3Error> {
         let mut answers = Vec::new();
@@ -127,6 +137,7 @@ impl Session {
     pub fn value_of_length(&self, lengths: RangeInclusive<u64>) -> Value {
         loop {
             let value = self.oracle.new_value();
+            let value = if self.has_thinning { revision(value) } else { value };
             if lengths.contains(&(length(value) as u64)) {
                 return value;
             }

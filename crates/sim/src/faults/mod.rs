@@ -5,6 +5,7 @@ mod disks;
 pub mod forming;
 mod kinds;
 pub mod last_jump;
+mod reopening;
 mod rot;
 mod slow_bodies;
 mod small_disks;
@@ -14,6 +15,7 @@ pub use ambush::Ambush;
 pub use disks::Illness;
 pub(crate) use kinds::below;
 pub use kinds::{Fault, Harm, draw};
+pub use reopening::Reopening;
 pub use slow_bodies::SlowBodies;
 pub use stalls::Stalls;
 
@@ -114,7 +116,9 @@ impl Trouble {
         if now < self.next {
             return;
         }
-        self.next = now + Duration::from_millis(100 + self.random.below(1_900));
+        // A rewrite needs all its nodes, so it would hardly ever get far enough for a fault to meet it.
+        let spacing = if cluster.scale.features.thinning.is_some() { 2 } else { 1 };
+        self.next = now + spacing * Duration::from_millis(100 + self.random.below(1_900));
         if cluster.scale.features.hardship() == Some(Hardship::Rot) {
             rot::strike(cluster, &self.random);
         }

@@ -8,7 +8,8 @@ use bytes::Bytes;
 use esker_env::Random as _;
 use esker_index::records::StripeRecord;
 use esker_rpc::{
-    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, PutHint, StorageError, StoredBlob, Unconfirmed,
+    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, PutHint, Redundancy, StorageError, StoredBlob,
+    Unconfirmed,
 };
 use esker_types::{BlobId, ByteRange};
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -50,6 +51,10 @@ impl BlobStore for SlowBodies {
             Ok(piece)
         });
         self.blobs.put(blob, hint, paced.boxed()).await
+    }
+
+    async fn redundancy(&self) -> Result<Redundancy, StorageError> {
+        self.blobs.redundancy().await
     }
 
     async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {

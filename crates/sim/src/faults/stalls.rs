@@ -1,8 +1,8 @@
-//! Commands about stripes that are late, lost or repeated. Each takes milliseconds, so random faults rarely hit one.
+//! Commands about stripes that are late, lost or repeated, and late rewrites. Each takes milliseconds, so random faults rarely hit one.
 
 use async_trait::async_trait;
 use esker_env::Random;
-use esker_index::command::{CommandBody, ErasureCommand};
+use esker_index::command::{CommandBody, ErasureCommand, ThinCommand};
 use esker_index::outcome::{Outcome, Refusal};
 use esker_rpc::testing::MetadataDelegate;
 use esker_rpc::{Metadata, MetadataError, Proposal};
@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 const STALL_MILLIS_MAX: u64 = 3_000;
 
-/// The metadata layer of a process whose commands about stripes are disturbed.
+/// The metadata layer of a process whose commands about stripes and rewrites are disturbed.
 pub struct Stalls {
     /// The real one.
     pub metadata: Arc<dyn Metadata>,
@@ -44,6 +44,10 @@ impl MetadataDelegate for Stalls {
                 1..4 => self.propose_copy(group, &proposal).await,
                 _ => {}
             },
+            // Its version or its base may be removed or encrypted meanwhile, or the setting changed (thin 2, 10).
+            CommandBody::Thin(ThinCommand::RewriteVersions(_)) if self.random.chance(1, 12) => {
+                sleep(Duration::from_millis(self.random.below(STALL_MILLIS_MAX))).await;
+            }
             // Most uploads can't renew the date of their staged data, as if their gateway had stalled (erasure 37).
             CommandBody::Erasure(ErasureCommand::StageStripes(stage))
                 if stage.stripes.stripes.is_empty() && !stage.data.millis().is_multiple_of(5) =>

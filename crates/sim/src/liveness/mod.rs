@@ -9,7 +9,7 @@ use crate::oracle::{Attempt, Oracle, Told};
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::{self, FeedLogs, Follower};
 use crate::scenarios::import::{self, ModelSource};
-use crate::scenarios::{expiry, mirror};
+use crate::scenarios::{expiry, mirror, thinning};
 use crate::watch::Watch;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
@@ -83,6 +83,9 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
         }
         let differing = async || mirror::unmirrored(&reach.session, end.watch).await.map_err(text);
         eventually(DELIVERY_LIMIT, 4 * PAUSE, differing).await?;
+    }
+    if let Some(plan) = end.scale.features.thinning {
+        Box::pin(thinning::end::check(&reach.s3.host, &reach.session, end.buckets(), plan.finale)).await?;
     }
     abort_uploads(reach).await?;
     let blobs = nothing_is_missing(reach, end).await?;

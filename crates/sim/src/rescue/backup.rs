@@ -6,6 +6,7 @@ use crate::clients::Session;
 use crate::clients::s3::S3Client;
 use crate::faults::below;
 use crate::invariants::MachineRows;
+use crate::scenarios::thinning::{self, await_thin_versions, is_delta};
 use crate::world::gateway::{Gateway, await_level};
 use crate::world::machine::Machine;
 use async_trait::async_trait;
@@ -29,6 +30,7 @@ pub async fn run(s3: &S3Client, session: &Session) {
     let (host, vault) = (&s3.host, &s3.host.plan.vault);
     sleep(host.plan.scale.trouble * u32::try_from(40 + host.random.below(40)).unwrap_or(0) / 100).await;
     await_level(session, FormatLevel::NEWEST).await;
+    await_thin_versions(host, &session.in_bucket(thinning::BUCKET), is_delta).await;
     host.retry(async || {
         let attempt = attempt(s3).await;
         // This stands for the ten minutes after which the hold of a failed attempt expires.

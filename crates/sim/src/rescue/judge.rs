@@ -4,12 +4,14 @@ use super::contents::Contents;
 use crate::liveness::{self, text};
 use crate::oracle::Oracle;
 use crate::scenarios::job_client::JobClient;
-use crate::scenarios::{encryption, expiry};
-use crate::world::gateway::{Gateway, job_components, reach};
+use crate::scenarios::{encryption, expiry, thinning};
+use crate::world::gateway::{Gateway, await_level, job_components, reach};
+use crate::world::thinning::Finale;
 use esker_client::Client;
 use esker_client::api::import::ImportRequest;
 use esker_client::source::SourceError;
 use esker_jobs::{ImportSource, Jobs, Sink, SinkError, Sinks, Sources, Target, UserJobComponents};
+use esker_types::FormatLevel;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,6 +28,11 @@ const UNATTENDED: Duration = Duration::from_secs(6);
 pub async fn run(host: Arc<Gateway>) -> Result<(), String> {
     let (reach, outside) = (reach(&host).map_err(text)?, Arc::new(Outside(host.oracle.clone())));
     let (session, restored) = (&reach.session, host.plan.vault.state().covered.clone());
+    let buckets = || host.plan.scale.features.buckets().filter(|bucket| restored.has_versions_in(bucket));
+    if session.has_thinning {
+        await_level(session, FormatLevel::NEWEST).await;
+        thinning::end::count_restored(&host, session, buckets()).await;
+    }
     let components =
         UserJobComponents { sources: outside.clone(), sinks: outside, ..job_components(&host, session) };
     Jobs::new(&CancellationToken::new()).start_for_users(components);
@@ -35,8 +42,10 @@ pub async fn run(host: Arc<Gateway>) -> Result<(), String> {
     if let Some(version) = restored.missing_in(&Contents::of(&host.plan)?) {
         return Err(format!("{version} was removed before anything was resumed"));
     }
-    let buckets = host.plan.scale.features.buckets().filter(|bucket| restored.has_versions_in(bucket));
-    liveness::all_are_readable(&reach, buckets).await?;
+    if session.has_thinning {
+        Box::pin(thinning::end::check(&host, session, buckets(), Finale::Plain)).await?;
+    }
+    liveness::all_are_readable(&reach, buckets()).await?;
     if restored.has_versions_in(expiry::BUCKET) {
         JobClient::new(&host, session).resume("lifecycle").await.map_err(text)?;
         liveness::versions_expire(session, &host.time).await?;

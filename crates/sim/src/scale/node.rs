@@ -138,7 +138,14 @@ fn sessions(setup: &Setup, cluster: ClusterId, components: esker_objects::Compon
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
     let bucket = BucketName::parse(&format!("{BUCKET}-{}", setup.machine.at)).expect("a good name");
     let bucket = BucketRef::by_name(&bucket);
-    let first = Session { objects, bucket, oracle: Oracle::default(), has_coding: false, has_mirror: false };
+    let first = Session {
+        objects,
+        bucket,
+        oracle: Oracle::default(),
+        has_coding: false,
+        has_mirror: false,
+        has_thinning: false,
+    };
     let further = (1..setup.shape.buckets())
         .map(|number| first.in_bucket(&format!("{}-{number}", first.bucket.as_str())));
     further.chain([first.clone()]).collect()

@@ -2,13 +2,14 @@
 //! a job encrypts the earlier ones. Then a second key takes over, and another job rewraps all data keys.
 
 use super::job_client::JobClient;
+use super::thinning::{await_thin_versions, thin_versions};
 use super::{emptying, undo};
 use crate::clients::{self, Session};
 use crate::world::gateway::{Gateway, PAUSE, await_level};
 use esker_client::api::jobs::Job;
 use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
-use esker_index::query::VersionEntry;
+use esker_index::query::{Sealing, VersionEntry};
 use esker_index::records::{VersionBody, VersionRecord};
 use esker_objects::identities::Changed;
 use esker_s3::S3Error;
@@ -86,6 +87,7 @@ async fn rotate(host: &Gateway, session: &Session) {
         return;
     }
     sleep(ROTATION_DELAY).await;
+    let thin = await_thin_versions(host, session, |form| form.sealing != Sealing::Plain).await;
     change_mark(host, session, |mark| mark.activate(NEXT_KEY).expect("all have the same ring")).await;
     let before = host.retry(async || session.versions().await).await;
     let Job { id, failed, failures, .. } = JobClient::new(host, session).run("rewrap").await;
@@ -101,6 +103,9 @@ async fn rotate(host: &Gateway, session: &Session) {
             host.oracle.wrong(format!("{id} has ended, and {was:?} became {is:?}"));
         } else if !is_moved(was) {
             host.oracle.saw("version rewrapped");
+            if thin.iter().any(|form| form.sequence == is.sequence) {
+                host.oracle.saw("thin version rewrapped");
+            }
         }
     }
 }
@@ -110,6 +115,7 @@ async fn rotate(host: &Gateway, session: &Session) {
 async fn encrypt(host: &Gateway, session: &Session) {
     let (bucket, jobs) = (&session.bucket, JobClient::new(host, session));
     let before = host.retry(async || session.versions().await).await;
+    let thin = thin_versions(host, session, |_| true).await;
     loop {
         let Job { id, changed, failed, failures, .. } = jobs.run("encrypt").await;
         host.note(format_args!("{id} of {bucket} has ended: {changed} changed, failed: {failures:?}"));
@@ -126,6 +132,9 @@ async fn encrypt(host: &Gateway, session: &Session) {
             host.oracle.wrong(format!("{bucket} was encrypted, and {was:?} became {is:?}"));
         } else if was.record.envelope().is_none() {
             host.oracle.saw("version encrypted by a job");
+            if thin.iter().any(|form| form.sequence == is.sequence) {
+                host.oracle.saw("thin version encrypted by a job");
+            }
         }
     }
 }

@@ -5,7 +5,8 @@
 use super::CLIENT;
 use super::job_client::JobClient;
 use super::snapshots::{Objects, change, read};
-use crate::clients::content::{INLINE_BYTES_MAX, bytes};
+use super::thinning::{ALIKE, is_delta, thin_all, thin_versions};
+use crate::clients::content::{INLINE_BYTES_MAX, OWN_BYTES, bytes};
 use crate::clients::{Session, WriteOptions};
 use crate::faults::below;
 use crate::world::gateway::{Gateway, await_level};
@@ -20,19 +21,19 @@ use esker_index::command::SnapshotChange;
 use esker_index::query::ListKept;
 use esker_rpc::{AdminApi, AdminRequest, ControlError};
 use esker_s3::ErrorCode;
-use esker_types::{BucketLock, Code, FormatLevel, LegalHold, ObjectKey, SnapshotName, VersionLock};
+use esker_types::{BucketId, BucketLock, Code, FormatLevel, LegalHold, ObjectKey, SnapshotName, VersionLock};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// The bucket's name.
 pub const BUCKET: &str = "erased";
 /// Lower seeds reach the events of the short sweep without it.
 pub const FIRST_SEED: u64 = 14;
 const FOLDER: &str = "gone/";
-/// A value's number and the noise that follows it occur nowhere else.
-const MARKER_BYTES: usize = 32;
+/// The start of a value occurs nowhere else, and stays as it is in compressed data.
+const MARKER_BYTES: usize = OWN_BYTES;
 const INLINE: RangeInclusive<u64> = MARKER_BYTES as u64..=INLINE_BYTES_MAX as u64;
 const SMALL: RangeInclusive<u64> = INLINE_BYTES_MAX as u64 + 1..=32 << 10;
 const CODABLE: RangeInclusive<u64> = Code::BLOB_BYTES_MIN..=1 << 20;
@@ -47,9 +48,16 @@ pub struct Erased {
     /// How many of these the run has seen, and how many crashes it has made.
     seen: AtomicUsize,
     crashes: AtomicUsize,
+    /// The bucket, once it has been thinned.
+    thinned: OnceLock<BucketId>,
 }
 
 impl Erased {
+    /// Whether no pass of thinning may begin in a bucket. They are so frequent here that they would do the work of erasing.
+    pub fn forbids_passes(&self, bucket: BucketId) -> bool {
+        self.thinned.get() == Some(&bucket) && self.markers().is_empty()
+    }
+
     fn markers(&self) -> MutexGuard<'_, Vec<Bytes>> {
         self.markers.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -118,6 +126,17 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     for (name, lengths) in [("gone", SMALL), ("gone0", INLINE)] {
         staying.insert(key(name), put(host, session, name, lengths, free).await);
     }
+    if session.has_thinning {
+        // The held version becomes a delta of the next one, whose bytes must go all the same (thin 16).
+        put(host, session, "gone/thin", ALIKE, on_hold).await;
+        for _ in 0..2 {
+            erased.push(put(host, session, "gone/thin", ALIKE, free).await);
+        }
+        thin_all(host, session).await;
+        let (route, _) = host.retry(async || session.objects.route(&session.bucket).await).await;
+        host.plan.erased.thinned.get_or_init(|| route.bucket);
+    }
+    let deltas = thin_versions(host, session, is_delta).await;
     let mut open = take(host, session, "open", None).await;
     host.retry(async || session.delete(&key("gone/d"), None, &session.options(CLIENT)).await).await;
     let before = host.retry(async || session.versions().await).await;
@@ -130,7 +149,11 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     let after = host.retry(async || session.versions().await).await;
     for version in before.iter().filter(|version| version.record.object().is_some()) {
         let is_left = after.iter().any(|other| other.sequence == version.sequence);
-        if is_left != staying.contains_key(&version.key) {
+        let is_held = version.record.object().is_some_and(|object| object.lock == on_hold);
+        if is_left && deltas.iter().any(|delta| delta.sequence == version.sequence) {
+            host.oracle.saw("base of a held delta erased");
+        }
+        if is_left != (is_held || staying.contains_key(&version.key)) {
             host.oracle.wrong(format!("{} {} {version:?}", job.id, if is_left { "left" } else { "removed" }));
         }
     }

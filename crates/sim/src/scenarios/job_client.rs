@@ -7,6 +7,7 @@ use esker_client::api::Call;
 use esker_client::api::import::ImportRequest;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::api::mirrors::Mirror;
+use esker_client::api::thin::ThinStatus;
 use esker_iam::Caller;
 use esker_jobs::UserJobs;
 use esker_objects::Objects;
@@ -66,6 +67,14 @@ impl<'a> JobClient<'a> {
         let query = format!("{query}&bucket={}", self.session.bucket);
         let reply = self.send(Call::ListMirrors, method, &query, &[]).await?;
         Ok(serde_json::from_str(&reply).expect("the API replies with a mirror"))
+    }
+
+    /// Tries an action of `esker thin` once.
+    pub(super) async fn thin(&self, method: Method, action: &str) -> Result<ThinStatus, S3Error> {
+        self.session.learn_level().await?;
+        let query = format!("action={action}&bucket={}", self.session.bucket);
+        let reply = self.send(Call::ListThin, method, &query, &[]).await?;
+        Ok(serde_json::from_str(&reply).expect("the API replies with a status"))
     }
 
     /// Starts a job, and returns it once it has ended.

@@ -18,6 +18,7 @@ pub mod limited_jobs;
 pub mod mirror;
 pub mod snapshots;
 pub mod starts;
+pub mod thinning;
 pub mod undo;
 
 use crate::rescue::{Rescue, backup};
@@ -54,6 +55,7 @@ pub async fn run(host: &Gateway, Reach { session, s3, .. }: &Reach) {
         features.limited_jobs.then(|| named(host, "limited_jobs", limited_jobs::run(s3, session))),
         features.starts.then(|| named(host, "starts", starts::revoke(s3, session))),
         features.erasing.then(|| named(host, "erasing", erasing::run(host, session))),
+        features.thinning.map(|plan| named(host, "thinning", thinning::run(host, session, plan))),
     ];
     join_all(scenarios.into_iter().flatten()).await;
     host.enter(Phase::Done);

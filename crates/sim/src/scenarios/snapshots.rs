@@ -1,10 +1,12 @@
 //! A bucket without versions whose objects are deleted once a snapshot has them. The snapshots are read, one is forked, and all
 //! are dropped.
 //!
-//! A key only ever gets one value, so a write that arrives late changes nothing that a snapshot must show.
+//! A key gets only one value before the snapshot that is checked for it, so a write that arrives late changes nothing that this must
+//! show. With thinning, the first snapshot's objects become deltas of versions that only the second keeps.
 
 use super::CLIENT;
 use super::job_client::JobClient;
+use super::thinning::{ALIKE, is_delta, thin_all, thin_versions};
 use crate::clients::content::value_of;
 use crate::clients::{Session, Unread, key};
 use crate::world::gateway::{Gateway, PAUSE, await_level};
@@ -36,8 +38,15 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         taken.push((name, take_and_delete(host, session, name, round * KEYS).await));
     }
     let [first, second] = &taken[..] else { unreachable!("there are two") };
+    if session.has_thinning {
+        thin_all(host, session).await;
+    }
+    let deltas = thin_versions(host, session, is_delta).await;
     read(host, session, first).await;
     fork(host, session, first).await;
+    if deltas.iter().any(|delta| first.1.contains_key(&delta.key)) {
+        host.oracle.saw("delta read from a snapshot and forked");
+    }
     // The release of the first one's versions must spare the second's.
     drop_snapshot(host, session, first.0).await;
     read(host, session, second).await;
@@ -48,8 +57,12 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
 }
 
 async fn take_and_delete(host: &Gateway, session: &Session, name: SnapshotName, first_key: u64) -> Objects {
-    let objects: Objects =
-        (first_key..first_key + KEYS).map(|at| (key(at), session.new_value(VALUE_BYTES_MAX))).collect();
+    let value = || match session.has_thinning {
+        true => session.value_of_length(ALIKE),
+        false => session.new_value(VALUE_BYTES_MAX),
+    };
+    let keys = if session.has_thinning { 0 } else { first_key }..first_key + KEYS;
+    let mut objects: Objects = keys.map(|at| (key(at), value())).collect();
     for (key, value) in &objects {
         host.retry(async || session.put(key, *value, &session.options(CLIENT)).await).await;
     }
@@ -58,7 +71,7 @@ async fn take_and_delete(host: &Gateway, session: &Session, name: SnapshotName, 
     for key in objects.keys() {
         host.retry(async || session.delete(key, None, &session.options(CLIENT)).await).await;
     }
-    objects
+    objects.split_off(&key(first_key))
 }
 
 /// `repeated` is the error of a retry whose first attempt has taken effect.

@@ -5,8 +5,8 @@ use crate::world::machine::Machine;
 use bytes::Bytes;
 use esker_index::keys::{self, RowKind};
 use esker_index::records::{
-    DataRecord, GarbageItem, GarbageRecord, ManifestBody, ManifestRecord, PartPage, PlacementState, Record,
-    StripeRecord, TopologyRecord,
+    DataRecord, GarbageItem, GarbageRecord, ManifestRecord, PartPage, PlacementState, Record, StripeRecord,
+    TopologyRecord,
 };
 use esker_index::rows::{ReadRows as _, RowsError};
 use esker_types::{BlobId, DataId, GroupId, ManifestId, NodeId, PlacementGroup, Timestamp};
@@ -62,7 +62,7 @@ pub(super) struct Known {
     time: Timestamp,
     /// The last applied entry.
     applied: Bytes,
-    /// The data of versions, of parts, and of uploads that have staged stripes.
+    /// The data of versions and their bases, of parts, and of uploads that have staged stripes.
     pub(super) in_use: BTreeSet<DataId>,
     /// Garbage that no manifest took.
     pub(super) discarded: BTreeSet<DataId>,
@@ -85,10 +85,8 @@ impl Known {
         })?;
         each::<ManifestRecord>(rows, RowKind::Manifest.tag(), |key, manifest| {
             let id = key.get(1..).and_then(|id| id.try_into().ok()).map(ManifestId::from_bytes);
-            if let ManifestBody::Extents(extents) = manifest.body
-                && id.is_some_and(|id| !garbage.contains(&id))
-            {
-                known.in_use.extend(extents.iter().map(|extent| extent.data));
+            if id.is_some_and(|id| !garbage.contains(&id)) {
+                known.in_use.extend(manifest.needed_extents().map(|extent| extent.data));
             }
         })?;
         each::<PartPage>(rows, RowKind::Parts.tag(), |_, page| {

@@ -7,8 +7,10 @@ mod deletions;
 mod fences;
 mod known;
 mod nodes;
+mod rewrites;
 mod stripes;
 
+pub use rewrites::stranded;
 pub use stripes::Witness;
 
 use crate::oracle::Oracle;
@@ -21,6 +23,7 @@ use esker_rpc::{BlobBody, Headroom, Storage, StorageError};
 use esker_types::{BlobId, ClusterId, Fence, NodeId, PlacementEpoch, PlacementGroup};
 use fences::Flight;
 use known::KnownGroups;
+use rewrites::Rewrites;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use stripes::Stripes;
@@ -46,6 +49,7 @@ struct State {
     suspicions: Vec<Suspicion>,
     known: KnownGroups,
     stripes: Stripes,
+    rewrites: Rewrites,
     /// Whether the limits for hosts or zones apply to every new stripe.
     has_limits: bool,
     /// The host or zone of each node that has ever started.
@@ -94,6 +98,9 @@ impl Delegate for Watched {
         let flight = self.take_off(blob, fence).await;
         let result = self.storage.put(blob, fence, body).await;
         flight.land(&result);
+        if result.is_ok() {
+            self.watch.lock().rewrites.note_stored(self.node, blob, fence);
+        }
         if result == Err(StorageError::Full)
             && self.watch.machines().iter().any(|it| it.node() == self.node && it.size().is_some())
         {

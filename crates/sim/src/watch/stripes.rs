@@ -6,7 +6,7 @@ use crate::oracle::Oracle;
 use async_trait::async_trait;
 use esker_index::command::{
     ClusterCommand, CommandBody, DataCommand, EncryptionCommand, ErasureCommand, ImportCommand, NewData,
-    ObjectCommand, StoredData, StripeChange, UploadCommand, VersionContent, WriteVersion,
+    ObjectCommand, StoredData, StripeChange, ThinCommand, UploadCommand, VersionContent, WriteVersion,
 };
 use esker_index::outcome::{Done, Outcome};
 use esker_index::query::{Answer, Query};
@@ -90,6 +90,7 @@ fn stored_data(body: &CommandBody) -> Option<&StoredData> {
             ..
         })) => &object.data,
         CommandBody::Upload(UploadCommand::PutPart(part)) => return part.data.as_ref(),
+        CommandBody::Thin(ThinCommand::RewriteVersions(rewrite)) => return Some(&rewrite.data),
         _ => return None,
     };
     if let NewData::Stored(stored) = data { Some(stored) } else { None }
@@ -147,6 +148,9 @@ impl Watch {
         if let CommandBody::Cluster(ClusterCommand::SetNodeState(change)) = body {
             self.looks_at_node_state(change);
         }
+        if let CommandBody::Thin(ThinCommand::RewriteVersions(rewrite)) = body {
+            self.looks_at_rewrite(rewrite);
+        }
         let state = &mut *self.lock();
         for (blob, stripe) in new_stripes(body) {
             self.looks_at_spread(state, blob, stripe);
@@ -166,6 +170,9 @@ impl Watch {
                     } else {
                         self.lock().stripes.coded.insert(change.blob);
                         self.oracle.saw(self.kind_of(change));
+                        if self.lock().rewrites.thin.contains(&change.blob.data) {
+                            self.oracle.saw("thin data coded");
+                        }
                     }
                 }
             }
@@ -175,6 +182,7 @@ impl Watch {
                 self.lock().stripes.staged.insert(stage.data);
                 self.oracle.saw("stripes staged");
             }
+            (CommandBody::Thin(ThinCommand::RewriteVersions(rewrite)), _) => self.count_rewrite(rewrite),
             (_, Done::StripesDropped { shards, .. }) if !shards.is_empty() => {
                 self.oracle.saw("stripes dropped");
             }
@@ -239,6 +247,9 @@ impl MetadataDelegate for Witness {
         if let Answer::GetStripes(rows) = &answer {
             let coded = blobs.into_iter().zip(rows).filter(|(_, row)| row.is_some());
             self.watch.lock().stripes.coded.extend(coded.map(|(blob, _)| blob));
+        }
+        if let Answer::ListForms(Some(page)) = &answer {
+            self.watch.lock().rewrites.note_forms(&page.forms);
         }
         Ok(answer)
     }

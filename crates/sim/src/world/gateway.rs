@@ -3,15 +3,16 @@
 use super::clock::{SimClock, SimTime};
 use super::link::{Others, network};
 use super::plan::{Plan, Versioning};
+use super::thinning::Finale;
 use crate::clients::content::INLINE_BYTES_MAX;
 use crate::clients::s3::{S3Client, root_keys};
 use crate::clients::{BUCKET, Session, Work, work};
-use crate::faults::{Ambush, SlowBodies, Stalls};
+use crate::faults::{Ambush, Reopening, SlowBodies, Stalls};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
 use crate::rescue::backup::AnyNode;
 use crate::scenarios::delivery::Webhook;
-use crate::scenarios::{encryption, feed, groups, starts};
+use crate::scenarios::{encryption, feed, groups, starts, thinning};
 use crate::tenants::visitor;
 use crate::trace::Trace;
 use crate::watch::Witness;
@@ -26,6 +27,7 @@ use esker_jobs::{Jobs, UserJobComponents, UserJobs};
 use esker_objects::route::BucketRef;
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::{BlobStore, Metadata, Proposer};
+use esker_s3::lifecycle::Calendar;
 use esker_types::{BucketName, FormatLevel, NodeId};
 use futures::future::join_all;
 use std::collections::BTreeSet;
@@ -175,7 +177,10 @@ pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents
         sinks: Arc::new(Webhook::new(gateway, session.objects.clone())),
         control: Some(Arc::new(crate::scenarios::erasing::NextNode(gateway.plan.clone()))),
         load: Load::default(),
-        calendar: Default::default(),
+        calendar: match session.has_thinning {
+            true => Calendar::with_days_of(thinning::DAY_SECONDS),
+            false => Calendar::default(),
+        },
     }
 }
 
@@ -229,13 +234,15 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let mut storage: Arc<dyn BlobStore> = Arc::new(store);
     if let Some(mutant) = gateway.plan.mutant {
         metadata = Arc::new(Forgetful { metadata, mutant });
-        if mutant == Mutant::ForgetLate {
-            storage = Arc::new(ForgetLate(storage));
+        if matches!(mutant, Mutant::ForgetLate | Mutant::RewriteLate) {
+            storage = Arc::new(ForgetLate { blobs: storage, mutant });
         }
     }
     if gateway.clients > 0 {
         metadata = Arc::new(Ambush { metadata, gateway: gateway.clone() });
         storage = Arc::new(SlowBodies { blobs: storage, gateway: gateway.clone() });
+    } else if gateway.plan.scale.features.thinning.is_some_and(|it| it.finale == Finale::SlowReaders) {
+        storage = Arc::new(Reopening(storage));
     }
     let root = root_keys();
     let components = Components {
@@ -264,6 +271,7 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         oracle: gateway.oracle.clone(),
         has_coding: gateway.plan.scale.features.coding.is_some(),
         has_mirror: gateway.plan.scale.features.mirror,
+        has_thinning: gateway.plan.scale.features.thinning.is_some(),
     };
     if gateway.clients == 0 && gateway.plan.scale.features.limited_jobs {
         product.serve_jobs(Arc::new(job_api(gateway, &session)));

@@ -15,6 +15,7 @@ pub mod operator;
 pub mod plan;
 pub mod process;
 pub mod server;
+pub mod thinning;
 pub mod traffic;
 
 pub use cluster::{COPIES, Cluster, End};

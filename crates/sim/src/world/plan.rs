@@ -4,13 +4,16 @@ use super::coding::{CROWDED_MACHINES, Coding, Hardship};
 use super::deal::{card, pick};
 use super::grouping::Grouping;
 use super::server::IndexDisks;
+use super::thinning::{Finale, Thinning};
 use crate::clients;
 use crate::mutants::Mutant;
 use crate::rescue::{Rescue, Vault};
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
-use crate::scenarios::{emptying, erasing, erasure, expiry, groups, limited_jobs, mirror, snapshots, undo};
+use crate::scenarios::{
+    emptying, erasing, erasure, expiry, groups, limited_jobs, mirror, snapshots, thinning, undo,
+};
 use crate::tenants::Tenants;
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
@@ -102,6 +105,8 @@ pub struct Features {
     pub coding: Option<Coding>,
     /// Which further Raft groups there are; none if group 0 has everything.
     pub grouping: Option<Grouping>,
+    /// How versions are thinned; none if they stay whole.
+    pub thinning: Option<Thinning>,
 }
 
 impl Features {
@@ -132,7 +137,10 @@ impl Features {
             delivery: is_sound && card("feed") < 4,
             snapshots: is_sound && card("snapshots") < 2,
             // Shredding needs room, which small disks may never have again.
-            erasing: is_sound && seed >= erasing::FIRST_SEED && card("erasing") < 2 && card("capacity") >= 2,
+            erasing: mutant.is_none_or(|mutant| mutant == Mutant::KeepBases)
+                && seed >= erasing::FIRST_SEED
+                && card("erasing") < 2
+                && card("capacity") >= 2,
             mirror: is_sound && card("mirror") < 2,
             splits: is_sound && card("splits") < 4,
             namesakes: has_tenants && card("namesakes") < 7,
@@ -159,6 +167,7 @@ impl Features {
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
             grouping: None,
+            thinning: Thinning::draw(seed, mutant),
         }
     }
 
@@ -173,6 +182,8 @@ impl Features {
             Mutant::SkipEncryption => features.key_percent.is_some(),
             Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
             Mutant::SkipReaders => features.feed,
+            // No search finds encrypted bytes.
+            Mutant::KeepBases => features.erasing && features.key_percent.is_none(),
             Mutant::ReviveRevoked => features.starts,
             Mutant::TrustClocks => features.clock_jumps,
             // A revocation would show only that it skips the second decision, too.
@@ -180,6 +191,11 @@ impl Features {
             Mutant::SkipRecheck | Mutant::LenientViews => features.revocations,
             _ => features.coding.is_some() || !mutant.needs_coding(),
         }
+    }
+
+    /// Whether a seed thins versions.
+    pub fn thins(seed: u64, mutant: Option<Mutant>) -> bool {
+        Thinning::draw(seed, mutant).is_some()
     }
 
     /// What a seed with coding has to cope with besides the usual faults.
@@ -198,6 +214,7 @@ impl Features {
             || self.snapshots
             || self.erasing
             || self.mirror
+            || self.thinning.is_some()
     }
 
     /// The names of all buckets.
@@ -217,6 +234,7 @@ impl Features {
             self.mirror.then_some(mirror::PAIR[1]),
             self.coding.as_ref().map(|_| erasure::BUCKET),
             self.grouping.map(|_| groups::BUCKET),
+            self.thinning.map(|_| thinning::BUCKET),
         ]
         .into_iter()
         .flatten()
@@ -322,6 +340,14 @@ impl Scale {
         if scale.features.disks_per_process > 1 {
             // A new store on `--disk` starts at the newest level.
             (scale.machines, scale.first_level) = (scale.machines.max(4), FormatLevel::NEWEST);
+        }
+        if let Some(thinning) = scale.features.thinning {
+            // Nothing is thinned before the upgrade, or before it is two passes old.
+            (scale.trouble, scale.upgrade_percent) =
+                (scale.trouble.max(Duration::from_secs(20)), scale.upgrade_percent / 2);
+            if thinning.finale == Finale::Emptying {
+                (scale.ending, scale.features.catches_up_import) = (Ending::Clean, false);
+            }
         }
         // A clean ending abandons its import, which then never catches up.
         if scale.features.import && scale.features.catches_up_import {
@@ -433,6 +459,7 @@ mod tests {
                 it.splits,
                 it.coding.is_some(),
                 it.grouping.is_some(),
+                it.thinning.is_some(),
             ];
             let operations = [it.rescue.is_some(), it.small_disks, it.disks_per_process > 1, it.limited_jobs];
             let exclusive = [it.delivery, it.clock_jumps];
