@@ -259,6 +259,20 @@ groups:
         annotations:
           summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within a week, or has expired"
           description: "Clients or other nodes refuse it from then on. Replace its files; no restart is needed."
+      - alert: EskerKeyServiceFailing
+        expr: sum by (job, instance) (esker_gateway_wrapped_keys{state!="renewed"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The key service does not unwrap all keys for {{ $labels.instance }}"
+          description: "A gateway can't unwrap a key. It keeps working until the key's lease ends or it restarts. Restart no gateway, and remove the cause that `esker admin status` names. `esker admin key check` tests the set-up."
+      - alert: EskerKeyLocked
+        expr: sum by (job, instance) (esker_gateway_wrapped_keys{state="locked"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A key is locked on {{ $labels.instance }}"
+          description: "The key service does not unwrap a key for a gateway, and the key's lease has ended. Requests that need it get 503, and jobs wait; nothing is stored unencrypted. Remove the cause that `esker admin status` names. The gateway unlocks the key by itself within a minute."
 
   - name: esker-feeds
     rules:
@@ -431,7 +445,7 @@ groups:
         labels: {severity: warning, kind: check_unanswered}
         annotations:
           summary: "The status of {{ $labels.job }} reports check_unanswered"
-          description: "The index did not answer a check in time, so some warnings may be missing. Ask again. If it persists, check the load and the disks of the metadata nodes."
+          description: "The index or a gateway did not answer a check in time, so some warnings may be missing. Ask again. If it persists, check the load and the disks of the metadata nodes."
       - alert: EskerProblem
         expr: max by (job) (esker_cluster_findings{kind="data_unreadable"}) > 0 unless on (job) ALERTS{alertname=~"EskerDataUnreadable"}
         for: 15m
@@ -642,6 +656,20 @@ groups:
         annotations:
           summary: "The status of {{ $labels.job }} reports shared_device"
           description: "Several disks are on one device, so they fail together and count as one. Add disks on devices of their own, and drain the surplus ones."
+      - alert: EskerProblem
+        expr: max by (job) (esker_cluster_findings{kind="key_locked"}) > 0 unless on (job) ALERTS{alertname=~"EskerKeyLocked"}
+        for: 15m
+        labels: {severity: warning, kind: key_locked}
+        annotations:
+          summary: "The status of {{ $labels.job }} reports key_locked"
+          description: "The key service does not unwrap a key for a gateway, and the key's lease has ended. Requests that need it get 503, and jobs wait; nothing is stored unencrypted. Remove the cause that `esker admin status` names. The gateway unlocks the key by itself within a minute."
+      - alert: EskerWarning
+        expr: max by (job) (esker_cluster_findings{kind="key_service_failing"}) > 0 unless on (job) ALERTS{alertname=~"EskerKeyServiceFailing"}
+        for: 1h
+        labels: {severity: warning, kind: key_service_failing}
+        annotations:
+          summary: "The status of {{ $labels.job }} reports key_service_failing"
+          description: "A gateway can't unwrap a key. It keeps working until the key's lease ends or it restarts. Restart no gateway, and remove the cause that `esker admin status` names. `esker admin key check` tests the set-up."
       - alert: EskerWarning
         expr: max by (job) (esker_cluster_findings{kind="delivery_failing"}) > 0 unless on (job) ALERTS{alertname=~"EskerDeliveryFailing"}
         for: 1h

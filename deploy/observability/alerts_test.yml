@@ -745,6 +745,44 @@ tests:
       - eval_time: 9m
         alertname: EskerCertificateExpires
         exp_alerts: []
+  - name: "EskerKeyServiceFailing: one of two keys is not renewed for eight minutes"
+    interval: 1m
+    input_series:
+      - {series: 'esker_gateway_wrapped_keys{job="esker", instance="a:9001", state="renewed"}', values: "1x12"}
+      - {series: 'esker_gateway_wrapped_keys{job="esker", instance="a:9001", state="expiring"}', values: "0 1x7 0x3"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: EskerKeyServiceFailing
+        exp_alerts: []
+      - eval_time: 7m
+        alertname: EskerKeyServiceFailing
+        exp_alerts:
+          - exp_labels: {job: esker, instance: "a:9001", severity: warning}
+            exp_annotations:
+              summary: "The key service does not unwrap all keys for a:9001"
+              description: "A gateway can't unwrap a key. It keeps working until the key's lease ends or it restarts. Restart no gateway, and remove the cause that `esker admin status` names. `esker admin key check` tests the set-up."
+      - eval_time: 11m
+        alertname: EskerKeyServiceFailing
+        exp_alerts: []
+  - name: "EskerKeyLocked: one of two keys is locked for eight minutes"
+    interval: 1m
+    input_series:
+      - {series: 'esker_gateway_wrapped_keys{job="esker", instance="a:9001", state="renewed"}', values: "1x12"}
+      - {series: 'esker_gateway_wrapped_keys{job="esker", instance="a:9001", state="locked"}', values: "0 1x7 0x3"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: EskerKeyLocked
+        exp_alerts: []
+      - eval_time: 3m
+        alertname: EskerKeyLocked
+        exp_alerts:
+          - exp_labels: {job: esker, instance: "a:9001", severity: critical}
+            exp_annotations:
+              summary: "A key is locked on a:9001"
+              description: "The key service does not unwrap a key for a gateway, and the key's lease has ended. Requests that need it get 503, and jobs wait; nothing is stored unencrypted. Remove the cause that `esker admin status` names. The gateway unlocks the key by itself within a minute."
+      - eval_time: 11m
+        alertname: EskerKeyLocked
+        exp_alerts: []
   - name: "EskerShardsMissing: a node stays away for an hour"
     interval: 1m
     input_series:

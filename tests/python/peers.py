@@ -121,7 +121,7 @@ def webhook() -> Iterator[tuple[str, list[Any]]]:
 
 
 def application(name: str) -> str:
-    """The path of a program that only a long run installs."""
+    """The path of a program from the folder of applications."""
     assert "ESKER_APPLICATIONS" in os.environ, f"ESKER_APPLICATIONS must name the folder that has {name}; see docs/developing.md"
     return str(Path(os.environ["ESKER_APPLICATIONS"]) / name)
 

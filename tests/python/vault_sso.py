@@ -1,49 +1,18 @@
 """Single sign-on through a real provider, Vault. Its sign-in page is a script that calls its API, so this test calls that instead."""
 
-import json
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 import boto3
 import urllib3
 from common import policy_of
 from console_client import Client
-from peers import application, other_esker, own_port, serving
-from stores import CA_FILE, TLS_FILES, Store, eventually
+from peers import other_esker, own_port
+from stores import CA_FILE, Store
+from vault import Vault, unsealed_vault
 
 PROVIDER = "identity/oidc/provider/staff"
 PEOPLE = {"anna": ["staff"], "bob": ["staff", "contractors"], "carl": []}
-
-
-class Vault:
-    def __init__(self, server: Store) -> None:
-        self.server, self.root, self.issuer = server, "", f"{server.url}/v1/{PROVIDER}"
-
-    def call(self, path: str, token: str = "", **fields: Any) -> Any:
-        """Writes the fields, or reads if there are none."""
-        method, body = ("POST", json.dumps(fields)) if fields else ("GET", "")
-        return json.loads(self.server.ok(method, f"/v1/{path}", body, {"x-vault-token": token or self.root}).body or "null")
-
-
-@contextmanager
-def unsealed_vault() -> Iterator[Vault]:
-    with own_port() as port:
-        server = Store(f"https://127.0.0.1:{port}")
-        tls = {"tls_cert_file": str(TLS_FILES / "server.pem"), "tls_key_file": str(TLS_FILES / "server.key")}
-        settings = {"storage": {"inmem": {}}, "listener": {"tcp": {"address": f"127.0.0.1:{port}", **tls}}, "api_addr": server.url}
-        Path("vault.json").write_text(json.dumps(settings | {"disable_mlock": True, "disable_clustering": True}))
-        # One of its libraries would look for the desktop's key ring.
-        variables = {"DBUS_SESSION_BUS_ADDRESS": "disabled:"}
-        with serving("vault", [application("vault"), "server", "-config=vault.json"], variables, server, "/v1/sys/init"):
-            vault = Vault(server)
-            made = vault.call("sys/init", secret_shares=1, secret_threshold=1)
-            vault.root = made["root_token"]
-            vault.call("sys/unseal", key=made["keys"][0])
-            eventually("Vault is active", lambda: server.send("GET", "/v1/sys/health").status == 200)
-            yield vault
 
 
 def add_people(vault: Vault) -> dict[str, str]:
@@ -85,12 +54,13 @@ def sign_in(console: Client, vault: Vault, token: str) -> urllib3.BaseHTTPRespon
 
 def scenario(vault: Vault, port: int) -> None:
     tokens, console = add_people(vault), Client(f"http://127.0.0.1:{port}")
+    issuer = f"{vault.server.url}/v1/{PROVIDER}"
     vault.call("identity/oidc/key/esker", allowed_client_ids=["*"])
     vault.call("identity/oidc/client/esker", key="esker", assignments=["allow_all"], redirect_uris=[f"{console.origin}/ui/sso/callback"])
     client = vault.call("identity/oidc/client/esker")["data"]
     Path("secret").write_text(client["client_secret"])
-    flags = f"""--sso-issuer {vault.issuer} --sso-client-id {client["client_id"]} --sso-secret-file secret --sso-role staff
-        --sso-scope groups --oidc-issuer {vault.issuer} --oidc-ca-file"""
+    flags = f"""--sso-issuer {issuer} --sso-client-id {client["client_id"]} --sso-secret-file secret --sso-role staff
+        --sso-scope groups --oidc-issuer {issuer} --oidc-ca-file"""
 
     def sign_with(algorithm: str) -> None:
         vault.call("identity/oidc/key/esker", algorithm=algorithm)
@@ -99,7 +69,7 @@ def scenario(vault: Vault, port: int) -> None:
             vault.call("identity/oidc/key/esker/rotate", verification_ttl="24h")
 
     with other_esker(*flags.split(), str(CA_FILE), console_port=port) as esker:
-        trust_staff_but_no_contractors(esker, vault.issuer, client["client_id"])
+        trust_staff_but_no_contractors(esker, issuer, client["client_id"])
         esker.create("team")
         esker.put("team", "plan", "the plan")
         for name in ("bob", "carl"):

@@ -2,9 +2,11 @@
 
 use clap::Args;
 use esker_client::api::cluster::root_keys::MadeKeys;
+use esker_client::key_service::KeyService;
 use esker_env::Clock;
 use esker_rpc::transport::ClusterSecret;
 use esker_s3::lifecycle::Calendar;
+use esker_seal::KeyRing;
 use esker_tls::PkiFiles;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +24,13 @@ pub struct Host {
     pub cluster_credentials: fn(SecretArgs) -> Result<ClusterCredentials, String>,
     /// Makes new root keys in the data directory of a stopped node. Returns them, and their file.
     pub reset_root_keys: ResetRootKeys,
+    /// The key service that the flags name, or else the node's configuration file.
+    pub key_service: FromSettings<KeyServiceArgs, KeyService>,
+    /// Reads the key ring that is given, or else that of the node's configuration file.
+    pub key_ring: FromSettings<Option<String>, Arc<KeyRing>>,
 }
+
+type FromSettings<Given, T> = fn(Given, Option<&Path>) -> Result<Option<T>, String>;
 
 type ResetRootKeys = fn(&Path) -> Result<(MadeKeys, PathBuf), String>;
 
@@ -72,4 +80,32 @@ pub struct ClusterCredentials {
     pub pki: Option<PkiFiles>,
     /// Warnings about the secrets.
     pub warnings: Vec<String>,
+}
+
+/// The settings of a gateway that name its key service.
+#[derive(Args, Clone)]
+pub struct KeyServiceArgs {
+    /// The Vault server: https://HOST:8200
+    #[arg(long, env = "ESKER_KEY_SERVICE", value_name = "URL")]
+    pub key_service: Option<String>,
+
+    /// How to log in: token, approle:ROLE_ID or kubernetes:ROLE
+    #[arg(long, env = "ESKER_KEY_SERVICE_LOGIN", value_name = "METHOD")]
+    pub key_service_login: Option<String>,
+
+    /// A file with the token, the secret ID or the service account's token
+    #[arg(long, env = "ESKER_KEY_SERVICE_SECRET_FILE", value_name = "FILE")]
+    pub key_service_secret_file: Option<PathBuf>,
+
+    /// Where the login method is mounted, below auth/
+    #[arg(long, env = "ESKER_KEY_SERVICE_LOGIN_PATH", value_name = "PATH")]
+    pub key_service_login_path: Option<String>,
+
+    /// A file with the CAs (PEM) that sign its certificate
+    #[arg(long, env = "ESKER_KEY_SERVICE_CA_FILE", value_name = "FILE")]
+    pub key_service_ca_file: Option<PathBuf>,
+
+    /// The namespace
+    #[arg(long, env = "ESKER_KEY_SERVICE_NAMESPACE", value_name = "NAME")]
+    pub key_service_namespace: Option<String>,
 }

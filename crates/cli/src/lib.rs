@@ -38,7 +38,7 @@ mod usage;
 
 pub use context::ConnectionArgs;
 pub use error::Error;
-pub use host::{ClusterCredentials, Host, SecretArgs};
+pub use host::{ClusterCredentials, Host, KeyServiceArgs, SecretArgs};
 pub use report::{Format, FormatArgs, Report};
 
 use clap::Subcommand;

@@ -18,6 +18,7 @@ mod error;
 pub mod format;
 mod grants;
 mod iam;
+pub mod key_service;
 mod leftovers;
 pub mod lifecycle;
 mod list;

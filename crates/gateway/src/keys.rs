@@ -1,6 +1,7 @@
 //! What `esker admin key` asks of a gateway, and the JSON that it gets.
 
 use crate::core::Core;
+use esker_client::api::cluster::key_leases::KeyLeases;
 use esker_client::api::{KeyList, KeyStatus, KeyStep};
 use esker_iam::RingMark;
 use esker_index::command::{ChangeIdentities, StepEnd};
@@ -11,6 +12,7 @@ use esker_objects::identities::Changed;
 use esker_objects::refusal::s3_error;
 use esker_objects::walk::{List, Position};
 use esker_rpc::transport::NodeAddress;
+use esker_rpc::{AdminApi, AdminRequest};
 use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
@@ -102,8 +104,17 @@ async fn bucket_defaults(core: &Core) -> Result<BTreeMap<String, Vec<String>>, S
     Ok(defaults)
 }
 
-pub(crate) async fn list(core: &Core) -> Result<KeyList, S3Error> {
+/// The wrapped keys of all gateways. They live in memory, so the node asks each.
+async fn leases(node: Option<&dyn AdminApi>) -> Result<KeyLeases, S3Error> {
+    let Some(node) = node else { return Ok(KeyLeases::default()) };
+    let reply = node.operate(AdminRequest::KeyLeases).await;
+    let reply = reply.map_err(|error| S3Error::message(ErrorCode::ServiceUnavailable, error.to_string()))?;
+    serde_json::from_str(&reply).map_err(|_| ErrorCode::InternalError.into())
+}
+
+pub(crate) async fn list(core: &Core, node: Option<&dyn AdminApi>) -> Result<KeyList, S3Error> {
     let (_, mark) = mark(core).await?;
+    let leases = leases(node).await?;
     let mut counts = Vec::new();
     for group in core.metadata.groups().await?.open() {
         counts.extend(core.metadata.ask(group, CountEnvelopes).await?);
@@ -115,19 +126,28 @@ pub(crate) async fn list(core: &Core) -> Result<KeyList, S3Error> {
         envelopes: counts.iter().filter(|(key, _)| key == name).map(|(_, count)| count).sum(),
         missing_on: mark.lacking(name),
         default_of: defaults.remove(name).unwrap_or_default(),
+        locked_on: leases.locked_on(name),
     });
     Ok(KeyList { active: mark.active().map(str::to_owned), keys: keys.collect() })
 }
 
-pub(crate) async fn activate(core: &Core, given: &Query) -> Result<KeyList, S3Error> {
+pub(crate) async fn activate(
+    core: &Core,
+    node: Option<&dyn AdminApi>,
+    given: &Query,
+) -> Result<KeyList, S3Error> {
     let name = required(given, "key")?;
+    let locked = leases(node).await?.locked_on(name).join(", ");
+    if !locked.is_empty() {
+        return Err(refused(format!("the key {name} is locked on {locked}: esker admin status says why")));
+    }
     for _ in 0..TRIES_MAX {
         let (known, mut mark) = mark(core).await?;
         mark.activate(name).map_err(|error| refused(error.to_string()))?;
         if core.identities.change(ChangeIdentities { known, changes: vec![mark.row()] }).await?
             == Changed::Yes
         {
-            return list(core).await;
+            return list(core, node).await;
         }
     }
     Err(ErrorCode::OperationAborted.into())

@@ -31,8 +31,8 @@ pub(crate) async fn answer(
 ) -> Result<Reply, S3Error> {
     let value = |name| query.get(name).unwrap_or_default();
     let text = match call {
-        Call::ListEncryptionKeys => call.reply(&keys::list(core).await?)?,
-        Call::ActivateEncryptionKey => call.reply(&keys::activate(core, &query).await?)?,
+        Call::ListEncryptionKeys => call.reply(&keys::list(core, node).await?)?,
+        Call::ActivateEncryptionKey => call.reply(&keys::activate(core, node, &query).await?)?,
         Call::RewrapEnvelopes => call.reply(&keys::rewrap_step(core, &query).await?)?,
         Call::EncryptBucket => call.reply(&keys::encrypt_step(core, &query).await?)?,
         Call::GetAccountQuota => call.reply(&account_quota::answer(core, value("account"), None).await?)?,

@@ -142,7 +142,7 @@ impl RingKeeper {
         for counts in answers {
             counts.into_iter().for_each(|(name, count)| *needed.entry(name).or_default() += count);
         }
-        needed.retain(|name, _| self.ring.as_ref().is_none_or(|ring| ring.get(name).is_none()));
+        needed.retain(|name, _| self.ring.as_ref().is_none_or(|ring| !ring.has(name)));
         let sentence = |(name, count)| match count {
             0 => format!("the key ring lacks the active key {name}"),
             1 => format!("the key ring lacks the key {name}, which 1 version needs"),

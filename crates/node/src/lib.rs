@@ -23,6 +23,7 @@ pub mod forming;
 pub mod hooks;
 pub mod identity_key;
 mod index_scrub;
+pub mod key_leases;
 pub mod key_ring;
 mod lost_fences;
 mod metadata;

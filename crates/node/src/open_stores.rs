@@ -46,6 +46,8 @@ pub struct World {
     pub metric_history: Render,
     /// The requests of this process's gateway that operators follow.
     pub live_trace: Arc<esker_gateway::LiveTrace>,
+    /// None unless this process's gateway has wrapped keys.
+    pub key_leases: Option<Arc<crate::key_leases::LeaseKeeper>>,
 }
 
 impl World {
@@ -61,6 +63,7 @@ impl World {
             client_requests: Arc::default(),
             metric_history: Arc::new(|| "[]".to_owned()),
             live_trace: Arc::default(),
+            key_leases: None,
         }
     }
 }

@@ -111,7 +111,7 @@ impl Objects {
     /// # Errors
     /// `ServiceUnavailable` if this node lacks the key.
     pub fn encryption_like(&self, source: &Envelope) -> Result<NewEncryption, S3Error> {
-        let key = MasterKey::new(source.mode, &source.key_name, self.own_key(&source.key_name)?);
+        let key = MasterKey::new(source.mode, &source.key_name, &self.own_key(&source.key_name)?);
         let master = MasterKey { context: source.context.clone(), bucket_key: source.bucket_key, ..key };
         let random = Arc::clone(&self.random);
         Ok(NewEncryption { data: DataKey::draw(&*random, master.mode), master, random })

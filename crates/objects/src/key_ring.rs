@@ -87,6 +87,17 @@ impl Objects {
         self.choose_key(&self.identities.current()?, name)
     }
 
+    /// Whether the cluster has an active key, even if that is locked here.
+    ///
+    /// # Errors
+    /// As [`Objects::master_key`].
+    pub async fn has_active_key(&self) -> Result<bool, S3Error> {
+        match self.master_key(None).await {
+            Err(error) if is_locked_key(&error) => Ok(true),
+            key => Ok(key?.is_some()),
+        }
+    }
+
     fn choose_key(&self, directory: &Directory, named: Option<&str>) -> Result<Option<MasterKey>, S3Error> {
         let (mark, ring) = (directory.key_ring(), self.settings.key_ring.as_deref());
         if mark.is_none() && ring.is_some() {
@@ -110,18 +121,19 @@ impl Objects {
                 format!("The key {name} can't be used until every gateway has registered its key ring.");
             return Err(S3Error::message(ErrorCode::ServiceUnavailable, message));
         }
-        let key =
-            ring.filter(|ring| ring.fingerprint(name) == Some(fingerprint)).and_then(|ring| ring.get(name));
-        Ok(Some(MasterKey::new(EncryptionMode::Managed, name, key.ok_or_else(|| lacks_key(name))?)))
+        if ring.and_then(|ring| ring.fingerprint(name)) != Some(fingerprint) {
+            return Err(lacks_key(name));
+        }
+        Ok(Some(MasterKey::new(EncryptionMode::Managed, name, &self.own_key(name)?)))
     }
 
     /// Opens an envelope that a key of the ring sealed.
     ///
     /// # Errors
-    /// `ServiceUnavailable` if this gateway lacks the key, which another may have; `InternalError` if the key does not open it.
+    /// `ServiceUnavailable` if this gateway lacks the key or has it locked; `InternalError` if the key does not open it.
     pub fn data_key(&self, envelope: &Envelope, place: Place<'_>) -> Result<DataKey, S3Error> {
         let name = &envelope.key_name;
-        let key = open_envelope(envelope, self.own_key(name)?, place).map_err(|error| {
+        let key = open_envelope(envelope, &self.own_key(name)?, place).map_err(|error| {
             tracing::error!(%error, key_name = name, object = %place.key, "an object's data key can't be opened");
             S3Error::message(ErrorCode::InternalError, format!("The key {name} does not open the object."))
         })?;
@@ -129,9 +141,23 @@ impl Objects {
     }
 
     /// The key of this name in this node's ring, whether or not new objects may use it.
-    pub(crate) fn own_key(&self, name: &str) -> Result<&CipherKey, S3Error> {
-        self.settings.key_ring.as_ref().and_then(|ring| ring.get(name)).ok_or_else(|| lacks_key(name))
+    pub(crate) fn own_key(&self, name: &str) -> Result<CipherKey, S3Error> {
+        let ring = self.settings.key_ring.as_ref().filter(|ring| ring.has(name));
+        ring.ok_or_else(|| lacks_key(name))?.get(name).ok_or_else(|| locked_key(name))
     }
+}
+
+/// The element of an error document that names a locked key.
+const LOCKED_KEY: &str = "LockedKey";
+
+fn locked_key(name: &str) -> S3Error {
+    let message = format!("The key {name} is locked: the key service does not unwrap it for this node.");
+    S3Error::message(ErrorCode::ServiceUnavailable, message).with_extra(LOCKED_KEY, name)
+}
+
+/// Whether an error is that of a locked key. Unlike a missing one, it is expected back (enterprise 4).
+pub fn is_locked_key(error: &S3Error) -> bool {
+    error.extras.iter().any(|(element, _)| *element == LOCKED_KEY)
 }
 
 fn lacks_key(name: &str) -> S3Error {

@@ -34,6 +34,8 @@ pub enum AdminRequest {
     MetricHistory(NodeId),
     /// A poll of the live trace at all gateways, as JSON.
     Trace(String),
+    /// The wrapped keys of all gateways. Only this process's gateway asks.
+    KeyLeases,
     /// Has every node remove deleted data from its files, and says which are not done. Only this process's jobs ask.
     Shred(ShredTicket),
     /// Has the empty node at an address, which waits for it, join this node's cluster.

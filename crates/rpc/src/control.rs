@@ -92,6 +92,11 @@ pub trait Control: AdminApi {
         Err(ControlError::Refused("this node can't do that".to_owned()))
     }
 
+    /// The wrapped keys of the gateway of this node's process, as JSON. Asks nobody. A release without them refuses.
+    async fn key_leases(&self) -> Result<String, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
+
     /// Starts or continues [shredding](crate::AdminRequest::Shred) on this node, if it is the named one. The reply is its state, as JSON.
     async fn shred(&self, _: NodeId, _: ShredTicket) -> Result<String, ControlError> {
         Err(ControlError::Refused("this node can't do that".to_owned()))

@@ -16,14 +16,16 @@ mod envelope;
 mod key_ring;
 mod stream;
 mod values;
+mod wrapped_key;
 
 pub use envelope::{Place, SealedKey, WrongKey, open_base_key, open_envelope, seal_base_key, seal_envelope};
-pub use key_ring::{InvalidKeyRing, KeyRing};
+pub use key_ring::{InvalidKeyRing, KeyRing, OtherKey};
 pub use stream::{Damaged, Opener, Sealer, StreamKey, stored_range};
 pub use values::{
     BLOCK_BYTES, CipherKey, DataIdentity, EncryptionMode, Envelope, SEALED_BLOCK_BYTES, Salt, TAG_BYTES,
     opened_length, sealed_length,
 };
+pub use wrapped_key::{TransitKey, WrappedKey, is_vault_path};
 
 use ring::aead::{AES_256_GCM, LessSafeKey, UnboundKey};
 use ring::hkdf::{self, HKDF_SHA256};

@@ -1,8 +1,10 @@
 //! Keys, envelopes and lengths: the values that rows and requests carry.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use std::fmt;
 use subtle::ConstantTimeEq as _;
-use zeroize::Zeroize as _;
+use zeroize::{Zeroize as _, Zeroizing};
 
 /// A key of 256 bits. It is wiped when it is dropped, compared in constant time, and never printed.
 #[derive(Clone)]
@@ -20,6 +22,16 @@ impl CipherKey {
     /// The key with these bytes, if they are as many as a key has.
     pub fn from_slice(bytes: &[u8]) -> Option<CipherKey> {
         bytes.try_into().ok().map(CipherKey)
+    }
+
+    /// The key that this is the Base64 of.
+    pub fn from_base64(text: &str) -> Option<CipherKey> {
+        CipherKey::from_slice(&Zeroizing::new(STANDARD.decode(text).ok()?))
+    }
+
+    /// The bytes in Base64, for a key ring or a key service.
+    pub fn to_base64(&self) -> String {
+        STANDARD.encode(self.0)
     }
 
     /// The bytes, for whoever encrypts with them.

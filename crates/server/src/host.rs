@@ -1,6 +1,6 @@
 //! What the operators' commands need of the server: its clock, and the files of a node on this machine.
 
-use crate::settings::Reached;
+use crate::settings::{Reached, key_service};
 use esker_cli::{ClusterCredentials, Host, SecretArgs};
 use esker_client::api::cluster::root_keys::MadeKeys;
 use esker_env::{OsDisk, OsRandom};
@@ -15,6 +15,8 @@ pub(crate) fn host() -> Host {
         calendar: clock::calendar(),
         cluster_credentials,
         reset_root_keys,
+        key_service: |args, file| key_service::of_command(args, file).map_err(|error| error.to_string()),
+        key_ring: |given, file| key_service::ring_of_command(given, file).map_err(|error| error.to_string()),
     }
 }
 

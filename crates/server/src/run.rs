@@ -15,6 +15,7 @@ use esker_console::MetricHistory;
 use esker_gateway::{AuditSink, Components, Gateway, Limits, Listeners, RootCredentials, SecretKey};
 use esker_kv::EngineKind;
 use esker_node::forming::Waiting;
+use esker_node::key_leases::LeaseKeeper;
 use esker_node::metadata_client::RemoteParts;
 use esker_node::node::Backend;
 use esker_node::node_network;
@@ -231,8 +232,16 @@ fn world(settings: &Settings, metrics: Metrics) -> World {
         hooks: if settings.is_temporary { Arc::new(crate::temporary::SmallLog) } else { real.hooks },
         erasure_memory: ErasureMemory::new(settings.erasure_memory_bytes),
         metric_history: Arc::new(move || history.to_json()),
+        key_leases: lease_keeper(settings).map(Arc::new),
         ..real
     }
+}
+
+/// Only a gateway unwraps keys, even if other nodes have the same settings.
+fn lease_keeper(settings: &Settings) -> Option<LeaseKeeper> {
+    let service =
+        settings.key_service.clone().filter(|_| settings.node.cluster.roles.has(NodeRole::Gateway))?;
+    LeaseKeeper::new(settings.node.key_ring.clone()?, service, settings.key_lease)
 }
 
 async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
@@ -281,6 +290,9 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     // From now on a supervisor sees that the process lives, however long it waits for other nodes.
     let console_ports = ConsolePorts::new(settings, probe.clone(), ways.console_end.clone());
     let console = console_ports.serve(console, &limits(settings), tls.as_ref());
+    if let Some(keeper) = world.key_leases.clone() {
+        keeper.start().await;
+    }
     let process = Process { settings, world, tls, metrics, probe, waiting, ways };
     let Started { nodes, cluster, backend, own_keys, audit } = match &settings.node.disks {
         None => process.start_node(words, cluster, s3.as_ref(), starting).await?,

@@ -53,7 +53,7 @@ const APPLICATIONS: [&str; 4] = ["applications::", "aws_cli_2::", "mc::", "opent
 const LARGE_FOLDERS: [&str; 2] = ["browser::console_archives", "browser::console_opens_a_large_folder"];
 
 /// What a short run tests with other people's programs: each main program once, and the table of what a Deny covers.
-const CLIENTS_SAMPLE: [&str; 7] = [
+const CLIENTS_SAMPLE: [&str; 8] = [
     "apply::an_export_of_every_setting",
     "aws_cli_2::",
     "boto3::boto3_sends_trailers",
@@ -61,6 +61,7 @@ const CLIENTS_SAMPLE: [&str; 7] = [
     "browser::console_uploads_deletes",
     "denials::",
     "fixture::",
+    "key_service::the_commands_of_the_guide",
 ];
 const CONTAINERS_SAMPLE: [&str; 2] = ["cluster::versions_are_walked", "chart::the_plain_manifests"];
 const IMPORTS_SAMPLE: [&str; 1] = ["the_commands_of_the_guide"];
@@ -338,7 +339,7 @@ fn end_to_end_clients(context: &Context<'_>, part: Part) -> Result<(), TaskError
             ));
         }
     }
-    need_variable("ESKER_AWS_CLI")?;
+    ["ESKER_AWS_CLI", "ESKER_APPLICATIONS"].into_iter().try_for_each(need_variable)?;
     let args = match context.length {
         Length::Short => CLIENTS_SAMPLE.to_vec(),
         Length::Long => [skipping(&APPLICATIONS), skipping(&LARGE_FOLDERS)].concat(),

@@ -30,6 +30,7 @@ mod brokers;
 mod browser;
 mod denials;
 mod fixture;
+mod key_service;
 mod mc;
 mod opentofu;
 mod profiles;

@@ -71,6 +71,9 @@ pub(crate) const OF_ROOM: &[&str] = &["EskerRebuildRoomShort", "EskerIndexDiskNe
 /// Paused coding, which has no alert of its own (`findings.rs`).
 pub(crate) const OF_FINDINGS: &[&str] = &["EskerWarning"];
 
+/// A key service that does not answer (`key_service.rs`).
+pub(crate) const OF_THE_KEY_SERVICE: &[&str] = &["EskerKeyServiceFailing", "EskerKeyLocked"];
+
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];
 
@@ -86,6 +89,7 @@ fn each_alert_fires_in_a_test_that_causes_it() {
         OF_GROWTH,
         OF_ROOM,
         OF_FINDINGS,
+        OF_THE_KEY_SERVICE,
         PREVENTED,
     ]
     .concat();

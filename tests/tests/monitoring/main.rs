@@ -16,6 +16,7 @@ mod findings;
 mod forecast;
 mod forgetting;
 mod groups;
+mod key_service;
 mod network;
 mod nodes;
 mod rules;

@@ -556,6 +556,9 @@ fn admin(terminal: &Terminal) {
         ("admin erasure verify", "/state", json!("done")),
     ]);
     assert_eq!(terminal.document("admin erasure run", 1), Value::Null, "one node has no code");
+    for line in ["admin key wrap no-ring --wrap transit/esker", "admin key check"] {
+        assert_eq!(terminal.document(line, 2), Value::Null, "there is no key service");
+    }
     assert!(terminal.get("admin root-key", "/pairs/0/id").is_string());
     // A lone node refuses these.
     let changes = ["drain", "remove", "replace"].map(|verb| format!("node {verb} {node}"));

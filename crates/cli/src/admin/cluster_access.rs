@@ -31,7 +31,7 @@ pub struct ClusterAccess {
     cluster_address: Option<String>,
 
     #[command(flatten)]
-    secrets: SecretArgs,
+    pub(super) secrets: SecretArgs,
 
     #[command(flatten)]
     pub(super) common: CommonArgs,

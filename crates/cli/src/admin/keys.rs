@@ -1,20 +1,18 @@
 //! `esker admin key`: the keys that encrypt stored data.
 
+use super::key_lines::{self, LineCommand};
 use super::s3_port::{self, S3Port};
 use super::{ClusterAccess, read, with_admin_code};
 use crate::format::table;
 use crate::location::whole_bucket;
 use crate::report::Report;
-use crate::{Error, job, terminal};
+use crate::{Error, Host, job, terminal};
 use clap::Subcommand;
 use esker_client::Request;
 use esker_client::api::jobs::Job;
 use esker_client::api::{Call, KeyList, KeyStatus, KeyStep};
-use esker_env::{OsRandom, Random as _};
 use esker_s3::printable::printable;
-use esker_seal::{CipherKey, KeyRing};
 use serde::Serialize;
-use serde_json::json;
 use std::time::Duration;
 
 /// How long a step may take that changes only envelopes.
@@ -26,14 +24,11 @@ const FAILURES_SHOWN: usize = 20;
 
 #[derive(Subcommand)]
 pub(super) enum KeyCommand {
-    /// Prints a line with a new key for the file of --key-ring; asks no node
-    New {
-        /// The key's name: letters, digits, dashes and underscores
-        name: String,
-    },
-    /// Lists the keys: which is active, how many versions need each, and which gateways lack it
+    #[command(flatten)]
+    Local(Box<LineCommand>),
+    /// Lists the keys: which is active, how many versions need each, and where it is missing or locked
     List,
-    /// Encrypts new objects with this key; every gateway must have it
+    /// Encrypts new objects with this key; every gateway must have it unlocked
     Activate {
         /// The key's name
         name: String,
@@ -68,9 +63,9 @@ struct Ring {
     list: KeyList,
 }
 
-pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<Report, Error> {
-    if let KeyCommand::New { name } = &command {
-        return new_line(name);
+pub(super) async fn run(reach: ClusterAccess, command: KeyCommand, host: &Host) -> Result<Report, Error> {
+    if let KeyCommand::Local(command) = command {
+        return key_lines::run(*command, host, reach.secrets.config.as_deref()).await;
     }
     let port = reach.gateway()?;
     carry_out(&port, command).await.map_err(|error| with_admin_code(&port.0.endpoint(), error))
@@ -78,7 +73,7 @@ pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<Rep
 
 async fn carry_out(port: &S3Port, command: KeyCommand) -> Result<Report, Error> {
     let changed = match command {
-        KeyCommand::New { .. } | KeyCommand::List => None,
+        KeyCommand::Local(_) | KeyCommand::List => None,
         KeyCommand::Activate { name } => {
             let answer = port.send(s3_port::command(Call::ActivateEncryptionKey).query("key", name)).await;
             read::<KeyList>(&port.0.endpoint(), answer).map(|_| None)?
@@ -116,14 +111,6 @@ async fn carry_out(port: &S3Port, command: KeyCommand) -> Result<Report, Error> 
         list: read(&port.0.endpoint(), port.send(Call::ListEncryptionKeys.request()).await)?,
     };
     Ok(Report::indented(ring.text(), &ring))
-}
-
-fn new_line(name: &str) -> Result<Report, Error> {
-    let mut key = [0; CipherKey::BYTES];
-    OsRandom.fill(&mut key);
-    let usage = || Error::Usage("a name has 1 to 64 letters, digits, dashes and underscores".to_owned());
-    let line = KeyRing::line(name, &CipherKey::new(key)).ok_or_else(usage)?;
-    Ok(Report::indented(format!("{line}\n"), &json!({ "name": name, "line": line })))
 }
 
 /// Waits for a job. Returns how many versions and uploads it changed.
@@ -165,8 +152,8 @@ impl Ring {
             return "no gateway has a key ring (--key-ring); esker admin key new NAME prints a line for one\n".to_owned();
         }
         let mut rows = table(&["NAME", "STATE", "VERSIONS", "MISSING ON"]);
-        let mut defaults = String::new();
-        for KeyStatus { name, envelopes, missing_on, default_of, .. } in &self.list.keys {
+        let mut remarks = String::new();
+        for KeyStatus { name, envelopes, missing_on, default_of, locked_on, .. } in &self.list.keys {
             let state = match envelopes {
                 _ if self.list.active.as_ref() == Some(name) => "active",
                 0 if default_of.is_empty() => "unused",
@@ -174,14 +161,19 @@ impl Ring {
             };
             let missing = if missing_on.is_empty() { "-".to_owned() } else { missing_on.join(", ") };
             rows.add_row([name.clone(), state.to_owned(), envelopes.to_string(), missing]);
+            if !locked_on.is_empty() {
+                let gateways = locked_on.join(", ");
+                remarks +=
+                    &format!("\nThe key {name} is locked on {gateways}; esker admin status says why\n");
+            }
             if !default_of.is_empty() {
                 let names = default_of.join(", ");
                 let more =
                     if default_of.len() < KeyStatus::DEFAULT_OF_MAX { "" } else { ", and perhaps more" };
-                defaults += &format!("\nBuckets whose default encryption names {name}: {names}{more}\n");
+                remarks += &format!("\nBuckets whose default encryption names {name}: {names}{more}\n");
             }
         }
         let changed = self.changed.map(|changed| format!("{changed} changed\n\n")).unwrap_or_default();
-        format!("{changed}{rows}\n{defaults}")
+        format!("{changed}{rows}\n{remarks}")
     }
 }

@@ -5,6 +5,7 @@ mod disks;
 mod erasure;
 mod groups;
 mod irreversible;
+mod key_lines;
 mod keys;
 mod narrowing;
 mod nodes;
@@ -266,7 +267,7 @@ async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
         crate::terminal::confirm_irreversible(&consequence)?;
     }
     let command = match command {
-        AnyCommand::Key(command) => return keys::run(reach, command).await,
+        AnyCommand::Key(command) => return keys::run(reach, command, host).await,
         AnyCommand::Erasure(command) => return erasure::run(&reach.gateway()?, command).await,
         AnyCommand::Groups(args) => return groups::run(&reach.gateway()?, args).await,
         AnyCommand::OfCluster(Command::Cluster(ClusterCommand::Set(Wanted {

@@ -31,6 +31,8 @@ fn host() -> Host {
         calendar: esker_s3::lifecycle::Calendar::default(),
         cluster_credentials: |_| Err("there is no node".to_owned()),
         reset_root_keys: |_| Err("there is no node".to_owned()),
+        key_service: |_, _| Ok(None),
+        key_ring: |_, _| Ok(None),
     }
 }
 

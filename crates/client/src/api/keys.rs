@@ -25,6 +25,9 @@ pub struct KeyStatus {
     /// The first 100 buckets whose default encryption names it. Releases up to 0.5.0 don't report them.
     #[serde(default)]
     pub default_of: Vec<String>,
+    /// The gateways for which the key service does not unwrap it. Releases up to 0.5.0 don't report them.
+    #[serde(default)]
+    pub locked_on: Vec<String>,
 }
 
 impl KeyStatus {

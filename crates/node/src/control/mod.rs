@@ -13,6 +13,7 @@ mod erasure;
 mod forecast;
 mod gauges;
 mod index_disks;
+mod key_service;
 pub(crate) mod level;
 mod node;
 mod problems;

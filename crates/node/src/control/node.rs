@@ -11,6 +11,7 @@ use crate::backup_service::BackupService;
 use crate::disks::DiskSet;
 use crate::forming::{Founding, Peers, Waiting};
 use crate::identity_key::KeyKeeper;
+use crate::key_leases::LeaseKeeper;
 use crate::open_stores::{Render, World};
 use crate::proposals::Proposals;
 use crate::root::RootRow;
@@ -68,6 +69,7 @@ pub struct NodeControl {
     waiting: Arc<Waiting>,
     pub(super) metrics: Render,
     pub(super) live_trace: Arc<LiveTrace>,
+    pub(super) lease_keeper: Option<Arc<LeaseKeeper>>,
     pub(super) random: Arc<dyn Random>,
     /// The disks of the process, if it has a node for each.
     pub(crate) disks: Option<DiskSet>,
@@ -82,7 +84,8 @@ impl NodeControl {
         world: &World,
     ) -> NodeControl {
         let (member, asking) = (OnceLock::new(), Mutex::default());
-        let World { metric_history: metrics, live_trace, random, .. } = world.clone();
+        let World { metric_history: metrics, live_trace, key_leases: lease_keeper, random, .. } =
+            world.clone();
         NodeControl {
             founding,
             address_book,
@@ -92,6 +95,7 @@ impl NodeControl {
             waiting,
             metrics,
             live_trace,
+            lease_keeper,
             random,
             disks: None,
         }
@@ -285,6 +289,10 @@ impl Control for NodeControl {
         self.trace_own(&poll)
     }
 
+    async fn key_leases(&self) -> Result<String, ControlError> {
+        json(&self.own_key_leases())
+    }
+
     async fn shred(&self, node: NodeId, ticket: ShredTicket) -> Result<String, ControlError> {
         self.shred_own(node, ticket)
     }
@@ -306,6 +314,7 @@ impl AdminApi for NodeControl {
             AdminRequest::Status => self.collect_status().await,
             AdminRequest::MetricHistory(node) => self.metric_history(node).await,
             AdminRequest::Trace(poll) => self.trace_all(&poll).await,
+            AdminRequest::KeyLeases => json(&self.all_key_leases().await),
             AdminRequest::Shred(ticket) => self.shred_all(ticket).await,
             AdminRequest::Add(address) => json(&AddedNode { node: self.add(address).await?.to_string() }),
             AdminRequest::Drain(node) => self.drain(node).await.map(empty),
@@ -366,7 +375,10 @@ impl NodeControl {
             }
             None => self.own_disks(),
         };
-        member.report.collect(disks, member.rivals.problems(), &*self.peers).await
+        member
+            .report
+            .collect(disks, member.rivals.problems(), Box::pin(self.all_key_leases()), &*self.peers)
+            .await
     }
 
     async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {

@@ -11,10 +11,11 @@ use super::redundancy::{redundancy, unknown_stripes, warnings};
 use super::status::{
     Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, ServerDisk, Settings, Status, Work,
 };
-use super::{capacity, index_disks, sharing};
+use super::{capacity, index_disks, key_service, sharing};
 use crate::address_book::AddressBook;
 use crate::forming::Peers;
 use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::key_leases::KeyLeases;
 use esker_client::api::cluster::kinds;
 use esker_cluster::background::{
     Background, BackgroundStatus, NodeLiveness, under_replicated_groups, unwritable_groups,
@@ -31,6 +32,7 @@ use esker_rpc::{
     DiskCondition, DiskState, DiskUsage, Metadata, MetadataExt as _, Scrubbed, StorageUsage, Wholeness,
 };
 use esker_types::{ClusterId, GroupId, NodeId, NodeRole, NodeState, Timestamp};
+use futures::future::{BoxFuture, join_all};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -171,6 +173,7 @@ impl Report {
         &self,
         reported: Vec<ServerDisk>,
         rivals: Vec<Finding>,
+        key_leases: BoxFuture<'_, KeyLeases>,
         peers: &dyn Peers,
     ) -> Status {
         let Sources { cluster, node, views, background, .. } = &self.sources;
@@ -178,10 +181,8 @@ impl Report {
         let work = background.status();
         let listed = view.as_deref().map(|view| view.raft_groups().clone()).unwrap_or_default();
         let open = listed.open();
-        let mut groups = futures::future::join_all(
-            open.iter().map(|id| self.group(*id, listed.get(*id), peers)).collect::<Vec<_>>(),
-        )
-        .await;
+        let groups: Vec<_> = open.iter().map(|id| self.group(*id, listed.get(*id), peers)).collect();
+        let (mut groups, key_leases) = futures::future::join(join_all(groups), key_leases).await;
         if groups[0].quorum {
             buckets::name_stopped(&*self.sources.metadata, &mut groups).await;
             // The latest view may lack a change that another node has just acknowledged.
@@ -228,6 +229,7 @@ impl Report {
         found.extend(problems(&status, &self.sources.address_book.all()));
         found.extend(unknown.into_iter().chain(checked.unknown_loss));
         found.extend(of_layout.into_iter().chain(checked.warnings));
+        found.extend(key_service::assess(&mut status, key_leases));
         found.extend(busy_groups(&status));
         found.extend(disks::warnings(&status));
         found.extend(index_disks::warnings(&status));
@@ -300,7 +302,7 @@ impl Report {
                 checks.push(check(GroupId(group.group), node));
             }
         }
-        futures::future::join_all(checks).await.into_iter().flatten().collect()
+        join_all(checks).await.into_iter().flatten().collect()
     }
 
     /// This node's replica of a group, without what the group counts.

@@ -1,7 +1,7 @@
 //! Rotation: sealing data keys with the active key. No data is read or written.
 
 use crate::handle::Objects;
-use crate::key_ring::MasterKey;
+use crate::key_ring::{MasterKey, is_locked_key};
 use crate::route::Route;
 use crate::walk::{List, Position, Walk};
 use esker_index::command::{EnvelopeHolder, NewEnvelope, Rewrap, StepEnd, Target};
@@ -22,7 +22,7 @@ impl Objects {
             Some(from) if from == active.name => {
                 format!("{from} is the active key: activate another one first")
             }
-            Some(from) if self.settings.key_ring.as_ref().and_then(|ring| ring.get(from)).is_none() => {
+            Some(from) if self.settings.key_ring.as_ref().is_none_or(|ring| !ring.has(from)) => {
                 format!("the key ring of this node has no key {from}")
             }
             _ => return Ok(active),
@@ -55,6 +55,7 @@ impl Objects {
                 for held in &held {
                     match self.rewrapped(&active, route, held) {
                         Ok(envelope) => envelopes.push(envelope),
+                        Err(error) if is_locked_key(&error) => return Err(error),
                         Err(error) => failures
                             .push((format!("{}/{}", position.bucket, held.0), error.message.into_owned())),
                     }

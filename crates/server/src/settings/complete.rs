@@ -5,8 +5,8 @@ use super::pages::PageSettings;
 use super::values::{Size, Time};
 use super::{
     Collector, LifecycleTransitions, NewBuckets, NodeSettings, Settings, SettingsError, SettingsSource,
-    clock, cluster, console, data_dirs, disks, invalid, key_ring, log, oidc, requests, secrets, signatures,
-    tls,
+    clock, cluster, console, data_dirs, disks, invalid, key_ring, key_service, log, oidc, requests, secrets,
+    signatures, tls,
 };
 use esker_cluster::ErasureMemory;
 use esker_gateway::{RequestLimits, Transitions};
@@ -28,6 +28,7 @@ impl SettingsSource {
         let disks = disks::complete(&self, &cluster)?;
         let pages = PageSettings::complete(&self)?;
         let websites = super::WebsiteSettings::complete(&self)?;
+        let (key_service, key_lease) = (key_service::complete(&self)?, key_service::lease(&self)?);
         let time = |given: Option<Time>, default: Duration| given.map_or(default, |time| time.0);
         let upkeep_interval = time(self.upkeep_interval, defaults.upkeep_interval);
         if upkeep_interval < UPKEEP_INTERVAL_MIN {
@@ -104,6 +105,8 @@ impl SettingsSource {
             trusted_proxies: signatures::trusted_proxies(&self.trusted_proxies)?,
             private_issuer: oidc::private_issuer(self.oidc_issuer, self.oidc_ca_file, self.oidc_token_file)?,
             user_info_issuer: self.sso_issuer.filter(|_| self.sso_userinfo == Some(true)),
+            key_service,
+            key_lease,
             inline_bytes: inline_bytes(self.inline_size)?,
             erasure_memory_bytes: self.erasure_memory.map_or(ErasureMemory::DEFAULT_BYTES, |size| size.0),
             stop_notice: time(self.stop_notice, Duration::ZERO),

@@ -11,6 +11,7 @@ mod console;
 mod data_dirs;
 mod disks;
 mod key_ring;
+pub(crate) mod key_service;
 mod log;
 mod names;
 mod oidc;
@@ -36,6 +37,7 @@ pub(crate) use source::{CLUSTER, SettingsSource};
 
 use crate::audit_log::AuditTarget;
 use clap::ValueEnum;
+use esker_client::key_service::KeyService;
 use esker_gateway::{AccessLog, Acls, IpRange, PrivateIssuer, RequestLimits, SignatureV2, Transitions};
 use esker_node::settings::{MissingKeys, Settings as NodeSettings, SettingsError, invalid};
 use esker_s3::bucket_encryption::CustomerKeys;
@@ -127,6 +129,8 @@ pub(crate) struct Settings {
     pub(crate) private_issuer: Option<PrivateIssuer>,
     /// Not among the settings of the pages, since it holds even if they are off.
     pub(crate) user_info_issuer: Option<String>,
+    pub(crate) key_service: Option<KeyService>,
+    pub(crate) key_lease: Duration,
     pub(crate) inline_bytes: usize,
     pub(crate) erasure_memory_bytes: u64,
     pub(crate) stop_notice: Duration,
@@ -163,6 +167,7 @@ impl Settings {
         remarks.extend(sign_on::remarks(&given));
         let settings = given.complete()?;
         data_dirs::check_state_dir(&settings.node)?;
+        remarks.extend(key_service::check(&settings.node, settings.key_service.as_ref())?);
         if let Some(endpoint) = &settings.node.cluster.endpoint {
             remarks.extend(secrets::marks(Some(&endpoint.secret), endpoint.old_secret.as_deref()));
         }

@@ -17,6 +17,7 @@ pub(super) fn remarks(given: &SettingsSource, file: Option<(&Path, &SettingsSour
             .into_iter()
             .flatten()
             .map(PathBuf::as_path)
+            .chain(given.key_service_secret_file.as_deref())
             .chain(given.key_ring.as_deref().and_then(key_ring::file));
     let public = public.chain(config);
     let public = public.filter(|path| esker_env::is_public(path));

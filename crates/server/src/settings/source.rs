@@ -237,6 +237,36 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_ALLOW_MISSING_KEYS", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
     pub(super) allow_missing_keys: Option<bool>,
 
+    /// Vault server whose transit engine unwraps the wrapped keys of --key-ring: https://HOST:8200 [default: no service]
+    #[arg(long, env = "ESKER_KEY_SERVICE", value_name = "URL")]
+    pub(super) key_service: Option<String>,
+
+    /// How to log in to the key service: token, approle:ROLE_ID or kubernetes:ROLE
+    #[arg(long, env = "ESKER_KEY_SERVICE_LOGIN", value_name = "METHOD")]
+    pub(super) key_service_login: Option<String>,
+
+    /// File with the token, the secret ID or the service account's token; it is read for each login [default: for kubernetes,
+    /// the pod's token]
+    #[arg(long, env = "ESKER_KEY_SERVICE_SECRET_FILE", value_name = "FILE")]
+    pub(super) key_service_secret_file: Option<PathBuf>,
+
+    /// Where the login method is mounted, below auth/ [default: approle or kubernetes]
+    #[arg(long, env = "ESKER_KEY_SERVICE_LOGIN_PATH", value_name = "PATH")]
+    pub(super) key_service_login_path: Option<String>,
+
+    /// File with the CAs (PEM) that sign the key service's certificate [default: the system's]
+    #[arg(long, env = "ESKER_KEY_SERVICE_CA_FILE", value_name = "FILE")]
+    pub(super) key_service_ca_file: Option<PathBuf>,
+
+    /// Namespace in the key service [default: the root namespace]
+    #[arg(long, env = "ESKER_KEY_SERVICE_NAMESPACE", value_name = "NAME")]
+    pub(super) key_service_namespace: Option<String>,
+
+    /// How long a key works after the key service last unwrapped it: the longest outage that is survived, and the longest
+    /// delay of a revocation [default: 1h]
+    #[arg(long, env = "ESKER_KEY_LEASE", value_name = "TIME")]
+    pub(super) key_lease: Option<Time>,
+
     /// Storage engine of the index. sled is for comparison only: a power cut may damage even its synced rows [default: fjall]
     #[arg(long, env = "ESKER_ENGINE", value_name = "fjall|sled")]
     pub(super) engine: Option<String>,
@@ -527,6 +557,13 @@ impl SettingsSource {
             root_secret_key: self.root_secret_key.or(other.root_secret_key),
             key_ring: self.key_ring.or(other.key_ring),
             allow_missing_keys: self.allow_missing_keys.or(other.allow_missing_keys),
+            key_service: self.key_service.or(other.key_service),
+            key_service_login: self.key_service_login.or(other.key_service_login),
+            key_service_secret_file: self.key_service_secret_file.or(other.key_service_secret_file),
+            key_service_login_path: self.key_service_login_path.or(other.key_service_login_path),
+            key_service_ca_file: self.key_service_ca_file.or(other.key_service_ca_file),
+            key_service_namespace: self.key_service_namespace.or(other.key_service_namespace),
+            key_lease: self.key_lease.or(other.key_lease),
             engine: self.engine.or(other.engine),
             inline_size: self.inline_size.or(other.inline_size),
             disk_reserve: self.disk_reserve.or(other.disk_reserve),

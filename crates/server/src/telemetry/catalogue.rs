@@ -39,6 +39,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: Some(NodeRole::Gateway), metrics: esker_gateway::METRICS },
     Part { role: Some(NodeRole::Gateway), metrics: esker_objects::METRICS },
     Part { role: Some(NodeRole::Gateway), metrics: crate::audit_log::METRICS },
+    Part { role: Some(NodeRole::Gateway), metrics: esker_node::key_leases::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_metadata::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_wal::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_node::usage::METRICS },

@@ -29,7 +29,7 @@ const ARROWS: &[Arrows] = &[
     Arrows { package: "esker-tls", normal: &["esker-env", "esker-types"], dev: &[] },
     Arrows {
         package: "esker-client",
-        normal: &["esker-access", "esker-env", "esker-s3", "esker-tls", "esker-types"],
+        normal: &["esker-access", "esker-env", "esker-s3", "esker-seal", "esker-tls", "esker-types"],
         dev: &[],
     },
     Arrows {

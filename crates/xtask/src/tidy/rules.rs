@@ -26,7 +26,7 @@ const S3: Page =
     Page { in_test_name: Some("rule_"), needs_tests: true, ..Page::new("s3-rules", "docs/s3-rules.md") };
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
 const CHANGES: Page = Page { reserved: &[32, 33], ..Page::new("changes", "docs/rules/changes.md") };
-const PAGES: [Page; 13] = [
+const PAGES: [Page; 14] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
     Page::new("object-api", "docs/rules/object-api.md"),
@@ -38,6 +38,7 @@ const PAGES: [Page; 13] = [
     Page::new("thin", "docs/rules/thin.md"),
     Page::new("websites", "docs/rules/websites.md"),
     Page { reserved: &[5, 12, 13, 14, 15, 21, 22, 23], ..Page::new("scale", "docs/rules/scale.md") },
+    Page::new("enterprise", "docs/rules/enterprise.md"),
     UNDO,
     CHANGES,
 ];

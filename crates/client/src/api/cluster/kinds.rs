@@ -79,7 +79,7 @@ kinds! {
         "Some buckets were written under a wrong clock, and give new versions dates that are yet to come."
         "Write to new buckets instead. `esker admin status` names the affected ones.";
     CHECK_UNANSWERED = Warning("check_unanswered", "EskerNoQuorum", "EskerNodeCutOff", "EskerGroupUnavailable")
-        "The index did not answer a check in time, so some warnings may be missing."
+        "The index or a gateway did not answer a check in time, so some warnings may be missing."
         "Ask again. If it persists, check the load and the disks of the metadata nodes.";
 
     // Data
@@ -179,6 +179,15 @@ kinds! {
     SHARED_DEVICE = Warning("shared_device")
         "Several disks are on one device, so they fail together and count as one."
         "Add disks on devices of their own, and drain the surplus ones.";
+
+    // The key service
+    KEY_LOCKED = Problem("key_locked")
+        "The key service does not unwrap a key for a gateway, and the key's lease has ended. Requests that need it get 503, \
+         and jobs wait; nothing is stored unencrypted."
+        "Remove the cause that `esker admin status` names. The gateway unlocks the key by itself within a minute.";
+    KEY_SERVICE_FAILING = Warning("key_service_failing")
+        "A gateway can't unwrap a key. It keeps working until the key's lease ends or it restarts."
+        "Restart no gateway, and remove the cause that `esker admin status` names. `esker admin key check` tests the set-up.";
 
     // Jobs
     DELIVERY_FAILING = Warning("delivery_failing")

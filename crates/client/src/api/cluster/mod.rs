@@ -4,6 +4,7 @@
 pub mod erasure;
 pub mod findings;
 pub mod groups;
+pub mod key_leases;
 pub mod kinds;
 pub mod outlook;
 pub mod root_keys;

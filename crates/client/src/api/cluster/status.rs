@@ -4,6 +4,7 @@
 
 use super::erasure::Erasure;
 use super::findings::Finding;
+use super::key_leases::KeyLeases;
 use super::outlook::{DiskMargins, DisksNeeded, Forecast, IndexSpace};
 use serde::{Deserialize, Serialize};
 
@@ -80,6 +81,9 @@ pub struct Status {
     /// None if erasure coding was never on, or if the index does not answer.
     #[serde(default)]
     pub erasure: Option<Erasure>,
+    /// None unless a gateway has keys that a key service wraps.
+    #[serde(default)]
+    pub key_service: Option<KeyLeases>,
     /// What the node that answers does and has done by itself since its start.
     pub work: Work,
 }

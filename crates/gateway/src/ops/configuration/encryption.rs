@@ -13,7 +13,7 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, 
     let own: Option<BucketEncryption> = cx.core.bucket_setting(bucket).await?;
     let is_set = own.is_some();
     let mut encryption = own.unwrap_or_default();
-    if encryption.default.is_none() && cx.core.master_key(None).await?.is_some() {
+    if encryption.default.is_none() && cx.core.has_active_key().await? {
         encryption.default = Some(DefaultEncryption::Managed);
     }
     match is_set || encryption.default.is_some() {

@@ -78,6 +78,10 @@ impl ControlCalls for Service {
         text(self.control.trace(request.into_inner().poll).await)
     }
 
+    async fn key_leases(&self, _: Request<proto::KeyLeasesRequest>) -> Text {
+        text(self.control.key_leases().await)
+    }
+
     async fn shred(&self, request: Request<proto::ShredRequest>) -> Text {
         let proto::ShredRequest { node, job, began_micros, is_last } = request.into_inner();
         let ticket = ShredTicket { job, began: Timestamp(began_micros), is_last };

@@ -159,6 +159,8 @@ pub struct TraceRequest {
     pub poll: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyLeasesRequest {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShredRequest {
     /// Another node at the same address refuses.
     #[prost(fixed64, tag = "1")]
@@ -586,6 +588,28 @@ pub mod control_client {
                 .insert(GrpcMethod::new("esker.control.v1.Control", "Trace"));
             self.inner.unary(req, path, codec).await
         }
+        /// The wrapped keys of the gateway of the node's process, as JSON.
+        pub async fn key_leases(
+            &mut self,
+            request: impl tonic::IntoRequest<super::KeyLeasesRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.control.v1.Control/KeyLeases",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.control.v1.Control", "KeyLeases"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Starts or continues to remove deleted data from the node's files. The reply is how far it is, as JSON.
         pub async fn shred(
             &mut self,
@@ -910,6 +934,11 @@ pub mod control_server {
         async fn trace(
             &self,
             request: tonic::Request<super::TraceRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
+        /// The wrapped keys of the gateway of the node's process, as JSON.
+        async fn key_leases(
+            &self,
+            request: tonic::Request<super::KeyLeasesRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
         /// Starts or continues to remove deleted data from the node's files. The reply is how far it is, as JSON.
         async fn shred(
@@ -1384,6 +1413,49 @@ pub mod control_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TraceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/esker.control.v1.Control/KeyLeases" => {
+                    #[allow(non_camel_case_types)]
+                    struct KeyLeasesSvc<T: Control>(pub Arc<T>);
+                    impl<T: Control> tonic::server::UnaryService<super::KeyLeasesRequest>
+                    for KeyLeasesSvc<T> {
+                        type Response = super::StatusReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::KeyLeasesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Control>::key_leases(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = KeyLeasesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

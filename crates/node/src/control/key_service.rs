@@ -1,0 +1,138 @@
+//! Asks every gateway about its wrapped keys, and makes findings of the answers (enterprise 5).
+
+use super::changes::ALIVE;
+use super::node::NodeControl;
+use super::status::Status;
+use esker_client::api::cluster::findings::Finding;
+use esker_client::api::cluster::key_leases::{GatewayLeases, KeyLease, KeyLeases};
+use esker_client::api::cluster::kinds;
+use esker_client::format::counted;
+use esker_rpc::ControlError;
+use esker_rpc::transport::NodeAddress;
+use esker_types::NodeRole;
+use futures::future::join_all;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// A gateway answers from memory.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+impl NodeControl {
+    /// The wrapped keys of this process's gateway, if it has any.
+    pub(super) fn own_key_leases(&self) -> Option<GatewayLeases> {
+        let address = self.founding.hello().address;
+        let name = NodeAddress::parse(&address).process().unwrap_or("this server");
+        Some(self.lease_keeper.as_ref()?.describe(name))
+    }
+
+    /// The wrapped keys of all gateways, but for those that are known to be down.
+    pub(super) async fn all_key_leases(&self) -> KeyLeases {
+        let mut all = KeyLeases { gateways: Vec::from_iter(self.own_key_leases()), unanswered: Vec::new() };
+        let Ok(member) = self.member() else { return all };
+        let Some(view) = member.views.latest() else { return all };
+        let gateways = view.nodes().iter().filter(|(node, record)| {
+            let is_down = member.report.silent_for(*node).is_some_and(|silent| silent >= ALIVE);
+            record.takes_part() && record.info.roles.has(NodeRole::Gateway) && !is_down
+        });
+        // The disks of one server share its gateway.
+        let mut others: BTreeSet<&str> =
+            gateways.filter_map(|(_, record)| NodeAddress::parse(&record.info.address).process()).collect();
+        let own = self.founding.hello().address;
+        others.remove(NodeAddress::parse(&own).process().unwrap_or_default());
+        let asked: Vec<_> = others.iter().map(|address| self.key_leases_at(address)).collect();
+        for (address, answer) in others.iter().zip(join_all(asked).await) {
+            match answer {
+                Some(leases) => all.gateways.extend(leases),
+                None => all.unanswered.push((*address).to_owned()),
+            }
+        }
+        all.gateways.sort_by(|one, other| one.gateway.cmp(&other.gateway));
+        all
+    }
+
+    /// None without an answer.
+    async fn key_leases_at(&self, address: &str) -> Option<Vec<GatewayLeases>> {
+        match timeout(TIMEOUT, self.peers.control(address).ok()?.key_leases()).await.ok()? {
+            Ok(json) => serde_json::from_str::<Option<GatewayLeases>>(&json).ok().map(Vec::from_iter),
+            Err(ControlError::Refused(_)) => Some(Vec::new()),
+            Err(_) => None,
+        }
+    }
+}
+
+/// Adds the leases to the status of a store that uses a key service, and returns what needs attention.
+pub(super) fn assess(status: &mut Status, leases: KeyLeases) -> Vec<Finding> {
+    if leases.gateways.is_empty() {
+        return Vec::new();
+    }
+    let mut findings = Vec::new();
+    for GatewayLeases { gateway, keys, .. } in &leases.gateways {
+        findings.extend(keys.iter().filter_map(|key| finding(gateway, key)));
+    }
+    findings.extend(leases.unanswered.iter().map(|gateway| {
+        kinds::CHECK_UNANSWERED
+            .finding(format!("{gateway} did not answer, so it is not known whether its keys are locked"))
+    }));
+    let services: BTreeSet<&str> = leases.gateways.iter().map(|it| it.service.as_str()).collect();
+    let keys: BTreeSet<&str> =
+        leases.gateways.iter().flat_map(|it| &it.keys).map(|key| key.name.as_str()).collect();
+    status.notes.push(format!(
+        "the key service at {} wraps {} for {}",
+        Vec::from_iter(services).join(", "),
+        counted(keys.len() as u64, "key", "keys"),
+        counted(leases.gateways.len() as u64, "gateway", "gateways")
+    ));
+    status.key_service = Some(leases);
+    findings
+}
+
+fn finding(gateway: &str, KeyLease { name, seconds_left, error }: &KeyLease) -> Option<Finding> {
+    let cause = error.as_deref().unwrap_or("the key service has not answered yet");
+    match seconds_left {
+        None => Some(kinds::KEY_LOCKED.finding(format!("the key {name} is locked on {gateway}: {cause}"))),
+        Some(seconds) => error.is_some().then(|| {
+            let left = counted(seconds.div_ceil(60).max(1), "minute", "minutes");
+            kinds::KEY_SERVICE_FAILING
+                .finding(format!("the key {name} will be locked on {gateway} within {left}: {cause}"))
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // enterprise 5
+    #[test]
+    fn locked_and_expiring_keys_and_silent_gateways_are_findings_only_with_a_key_service() {
+        let key = |name: &str, seconds_left, error: Option<&str>| KeyLease {
+            name: name.to_owned(),
+            seconds_left,
+            error: error.map(str::to_owned),
+        };
+        let keys =
+            vec![key("a", Some(9), None), key("b", Some(61), Some("sealed")), key("c", None, Some("denied"))];
+        let mut leases = KeyLeases { gateways: Vec::new(), unanswered: vec!["y:1".to_owned()] };
+        let mut status = Status::default();
+        assert!(assess(&mut status, leases.clone()).is_empty() && status == Status::default());
+
+        leases.gateways.push(GatewayLeases {
+            gateway: "x:1".to_owned(),
+            service: "https://v".to_owned(),
+            keys,
+        });
+        assert_eq!([leases.locked_on("b"), leases.locked_on("c")], [vec![], vec!["x:1"]]);
+        assert_eq!(
+            assess(&mut status, leases),
+            [
+                kinds::KEY_SERVICE_FAILING
+                    .finding("the key b will be locked on x:1 within 2 minutes: sealed"),
+                kinds::KEY_LOCKED.finding("the key c is locked on x:1: denied"),
+                kinds::CHECK_UNANSWERED
+                    .finding("y:1 did not answer, so it is not known whether its keys are locked"),
+            ]
+        );
+        assert_eq!(status.notes, ["the key service at https://v wraps 3 keys for 1 gateway"]);
+    }
+}
