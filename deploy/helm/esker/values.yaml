@@ -75,6 +75,20 @@ keyRing:
   # it the data is lost. Pods read it when they start.
   secret: ""
 
+# Vault unwraps the wrapped lines of keyRing.secret; see docs/key-service.md. `settings` can add key_lease,
+# key_service_namespace and key_service_login_path.
+keyService:
+  # Such as https://vault.example:8200
+  url: ""
+  # kubernetes:ROLE, approle:ROLE_ID or token. For the first, pods get a service account that is called like the release.
+  login: kubernetes:esker
+  # The audience of that account's token, which Vault's role must name.
+  audience: vault
+  # For the other logins: a Secret whose entry `secret` holds the secret ID or the token. Changes need no restart.
+  secret: ""
+  # A Secret whose entry ca.crt signs Vault's certificate. By default, the image's CAs are trusted.
+  caSecret: ""
+
 # Where clients reach S3.
 service:
   type: ClusterIP

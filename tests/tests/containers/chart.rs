@@ -60,6 +60,29 @@ fn behind_an_ingress_the_console_knows_its_proxy_and_the_address_of_s3() {
     }
 }
 
+// enterprise 2
+#[test]
+fn pods_log_in_to_the_key_service_with_their_own_account_or_with_a_secret() {
+    let chart = || Chart::new("esker").values(&deploy("helm/esker/ci/key-service-values.yaml"));
+    let rendered =
+        render_all(&[chart(), chart().set(&["keyService.login=approle:a", "keyService.secret=id"])]);
+    let [own, given] = [0, 1].map(|at| &rendered[at].get("StatefulSet", "esker")["spec"]["template"]["spec"]);
+    assert_eq!(own["serviceAccountName"], rendered[0].get("ServiceAccount", "esker")["metadata"]["name"]);
+    assert!(given["serviceAccountName"].is_null());
+    let secret_of = |pod: &Value| pod["volumes"][0]["projected"]["sources"][0].clone();
+    assert_eq!(secret_of(own), json!({ "serviceAccountToken": { "path": "secret", "audience": "vault" } }));
+    assert_eq!(secret_of(given)["secret"]["name"], "id");
+    let env = own["containers"][0]["env"].as_array().expect("variables");
+    for (name, value) in [
+        ("ESKER_KEY_SERVICE", "https://vault.example:8200"),
+        ("ESKER_KEY_SERVICE_LOGIN", "kubernetes:esker"),
+        ("ESKER_KEY_SERVICE_SECRET_FILE", "/etc/esker/key-service/secret"),
+        ("ESKER_KEY_SERVICE_CA_FILE", "/etc/esker/key-service/ca.crt"),
+    ] {
+        assert!(env.contains(&json!({ "name": name, "value": value })), "{env:#?}");
+    }
+}
+
 #[test]
 fn scheduled_backups_have_their_destination_their_own_keys_and_the_cas_that_they_need() {
     let to_bucket = Chart::new("esker").values(&deploy("helm/esker/ci/backup-values.yaml"));
@@ -266,6 +289,11 @@ fn values_that_can_not_work_are_refused_with_the_reason() {
         (&["apply.file=store.toml"], "use --set-file"),
         (&["apply.file=[buckets.logs]", "image.tag=0.5.0"], "0.6 or later"),
         (&["apply.secrets={keys}"], "needs apply.file"),
+        (&["keyService.url=https://v"], "needs keyRing.secret"),
+        (
+            &["keyService.url=https://v", "keyRing.secret=r", "keyService.login=token"],
+            "keyService.secret is needed",
+        ),
         (&["backup.keep=0"], "minimum"),
         (&["backup.bucket=/data"], "does not match pattern"),
         (&["backup.schedule=@daily", "backup.secret=keys"], "either backup.bucket or backup.claim"),

@@ -25,6 +25,28 @@
 {{- else if $apply.secrets }}
 {{- fail "apply.secrets needs apply.file" }}
 {{- end }}
+{{- $keyService := .Values.keyService | default dict }}
+{{- $hasAccount := and $keyService.url (hasPrefix "kubernetes:" (toString $keyService.login)) }}
+{{- if $keyService.url }}
+{{- if include "esker.isOldImage" . }}
+{{- fail "keyService needs an image of 0.6 or later" }}
+{{- else if not (.Values.keyRing).secret }}
+{{- fail "keyService needs keyRing.secret" }}
+{{- else if not $keyService.login }}
+{{- fail "keyService needs keyService.login" }}
+{{- else if eq (empty $hasAccount) (empty $keyService.secret) }}
+{{- fail "keyService.secret is needed for the logins approle and token, and only for them" }}
+{{- end }}
+{{- end }}
+{{- if $hasAccount }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "esker.labels" . | nindent 4 }}
+---
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -52,6 +74,9 @@ spec:
       {{- end }}
     spec:
       automountServiceAccountToken: false
+      {{- if $hasAccount }}
+      serviceAccountName: {{ $name }}
+      {{- end }}
       # Variables that begin with ESKER_ are settings.
       enableServiceLinks: false
       # Besides the wait: time for load balancers to notice, for open requests (30 s), and to close the files.
@@ -133,6 +158,14 @@ spec:
             {{- if and .Values.ingress.s3.host (not (contains "*" .Values.ingress.s3.host)) }}
             {{- $scheme := empty .Values.ingress.s3.tlsSecret | ternary "http" "https" }}
             {{- $_ := set $defaults "public_url" (printf "%s://%s" $scheme .Values.ingress.s3.host) }}
+            {{- end }}
+            {{- if $keyService.url }}
+            {{- $_ := set $defaults "key_service" $keyService.url }}
+            {{- $_ := set $defaults "key_service_login" $keyService.login }}
+            {{- $_ := set $defaults "key_service_secret_file" "/etc/esker/key-service/secret" }}
+            {{- if $keyService.caSecret }}
+            {{- $_ := set $defaults "key_service_ca_file" "/etc/esker/key-service/ca.crt" }}
+            {{- end }}
             {{- end }}
             {{- range $key, $value := merge (dict) .Values.settings $defaults }}
             - name: ESKER_{{ upper $key }}
@@ -217,10 +250,15 @@ spec:
               mountPath: /etc/esker/apply
               readOnly: true
             {{- end }}
+            {{- if $keyService.url }}
+            - name: key-service
+              mountPath: /etc/esker/key-service
+              readOnly: true
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-      {{- if or .Values.tls.secret .Values.secret.old $apply.file .Values.extraVolumes }}
+      {{- if or .Values.tls.secret .Values.secret.old $apply.file $keyService.url .Values.extraVolumes }}
       volumes:
         {{- with .Values.tls.secret }}
         - name: tls
@@ -238,6 +276,30 @@ spec:
         {{- end }}
         {{- if $apply.file }}
         {{- include "esker.applyVolume" . | nindent 8 }}
+        {{- end }}
+        {{- if $keyService.url }}
+        - name: key-service
+          projected:
+            defaultMode: 0440
+            sources:
+              {{- if $hasAccount }}
+              - serviceAccountToken:
+                  path: secret
+                  {{- with $keyService.audience }}
+                  audience: {{ quote . }}
+                  {{- end }}
+              {{- else }}
+              - secret:
+                  name: {{ $keyService.secret }}
+                  items:
+                    - {key: secret, path: secret}
+              {{- end }}
+              {{- with $keyService.caSecret }}
+              - secret:
+                  name: {{ . }}
+                  items:
+                    - {key: ca.crt, path: ca.crt}
+              {{- end }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
