@@ -137,7 +137,7 @@ pub struct StoredForm {
     pub sequence: Sequence,
     /// Its id.
     pub id: VersionId,
-    /// The change that made it noncurrent, or a later one. None for a current version.
+    /// The next present or kept version of its key, or its removal if that came first. None for a current version.
     pub superseded: Option<Sequence>,
     /// The length of its content.
     pub size: u64,

@@ -1,11 +1,14 @@
 //! Derives the references of deltas to their bases, and which buckets have thin versions (thin 6, 20).
 
-use super::{Finding, Note, Repair, bucket_of, decode, field, malformed};
+use super::{Finding, Note, Repair, bucket_of, decode, field, malformed, stale_note};
+use crate::command::{Command, CommandBody, ThinCommand};
 use crate::keys::{self, RowKind};
-use crate::records::{BucketRecord, DeltaCount, KeptRecord, ManifestRecord, ThinningRecord, VersionBody};
+use crate::records::{
+    BucketRecord, DeltaCount, KeptRecord, ManifestRecord, ThinSetting, ThinningRecord, VersionBody,
+};
 use crate::rows::RowsError;
 use crate::store::data::deltas;
-use crate::store::{load, version_in};
+use crate::store::{load, open_bucket, version_in};
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, ManifestId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +39,7 @@ impl Repair<'_> {
         Ok(())
     }
 
-    /// Gives each stale, encrypted version whose manifest is gone a rewritten one of the same data. Only the version's envelope opens
+    /// Gives each stale, encrypted version whose manifest is gone or stale a rewritten one of the same data. Only the version's envelope opens
     /// that, so adopting it would lose the content.
     pub(super) fn follow_rewrites(&mut self) -> Result<(), RowsError> {
         let mut waiting: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -44,8 +47,7 @@ impl Repair<'_> {
             let version = version_in(row, value.clone())?;
             if let Some((id, envelope)) = version.object().and_then(|it| it.manifest).zip(version.envelope())
                 && repair.is_stale(row)?
-                && !repair.has(&keys::manifest(id))?
-                && !repair.is_in_doubt(&keys::manifest(id))?
+                && (!repair.has(&keys::manifest(id))? || repair.is_stale(&keys::manifest(id))?)
             {
                 waiting.entry(envelope.identity.0).or_default().push((row.to_vec(), value));
             }
@@ -80,6 +82,22 @@ impl Repair<'_> {
             self.save(row, &kept);
         } else {
             self.save(row, &version);
+        }
+        Ok(())
+    }
+
+    /// Lets a rewrite in the rest of the log pass a setting that is in doubt. It almost certainly did, and the old data may be deleted
+    /// by now. The row is marked as stale, so the setting is off again in the end.
+    pub(super) fn allow_rewrite(&mut self, command: &Command) -> Result<(), RowsError> {
+        let CommandBody::Thin(ThinCommand::RewriteVersions(rewrite)) = command.body.unguarded() else {
+            return Ok(());
+        };
+        let (bucket, row) = (rewrite.target.bucket, keys::thinning(rewrite.target.bucket));
+        if self.is_in_doubt(&row)? && open_bucket(self.rows, bucket)?.is_some() {
+            let setting = ThinSetting { compress: true, history: true, allow_encrypted: true };
+            let record = ThinningRecord { setting, ..load(self.rows, &row)?.unwrap_or_default() };
+            self.rows.put(stale_note(&row), Vec::new());
+            self.save(row, &record);
         }
         Ok(())
     }

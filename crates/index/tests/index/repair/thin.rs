@@ -339,3 +339,14 @@ fn the_rest_of_the_log_rewrites_and_releases_deltas_whose_counts_are_lost() {
         recover(&mut group, kinds.map(|kind| under(kind.tag())).into(), LostCommits::None, log);
     assert_eq!((refusals, group.garbage()), (vec![None; 3], [data(3), data(4)].into()));
 }
+
+#[test]
+fn the_rest_of_the_log_rewrites_although_the_setting_is_lost() {
+    let mut group = thinned();
+    let version = upload(&mut group, plain("a", 1));
+    esker_index::rows::Rows::delete(&mut group.rows, keys::thinning(BUCKET));
+    let (damaged, log) = (vec![under(&keys::thinning(BUCKET))], vec![version.compress(2).into()]);
+    let (refusals, findings) = recover(&mut group, damaged, LostCommits::None, log);
+    assert_eq!((refusals, findings), (vec![None], vec![Finding::Thinning(name())]));
+    assert_eq!(thinning(&group, BUCKET).setting, ThinSetting::default());
+}
