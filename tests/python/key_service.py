@@ -202,11 +202,15 @@ def logins(vault: Vault) -> None:
     vault.call("sys/auth/machines", type="approle")
     vault.call("auth/machines/role/esker", role_id="the-role", **role)
     secret_id = vault.send("POST", "auth/machines/role/esker/secret-id")["data"]["secret_id"]
-    with gateway(login(vault, "approle:the-role", secret_id) | {"ESKER_KEY_SERVICE_LOGIN_PATH": "machines"}) as server:
+    # With this lease, a token has expired by the next round, but is still young enough to be tried.
+    machines = {"ESKER_KEY_SERVICE_LOGIN_PATH": "machines", "ESKER_KEY_LEASE": "12s"}
+    with gateway(login(vault, "approle:the-role", secret_id) | machines) as server:
         await_logins(2)
         server.assert_reads()
         assert_absent("esker.log", b"can't unwrap", secret_id.encode(), b"hvs.")
 
+    # The revocation must not wait for the token's end.
+    role["token_ttl"] = "1h"
     valid = {account_token(1)}
     with token_reviewer(valid) as reviewer:
         vault.call("sys/auth/kubernetes", type="kubernetes")

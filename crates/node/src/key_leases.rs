@@ -6,7 +6,7 @@ use esker_client::api::cluster::key_leases::{GatewayLeases, KeyLease};
 use esker_client::key_service::{KeyService, KeyServiceError, Login, Session};
 use esker_env::Backoff;
 use esker_metric::label_of;
-use esker_seal::{CipherKey, KeyRing, WrappedKey};
+use esker_seal::{CipherKey, KeyRing};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -40,6 +40,12 @@ struct Lease {
     /// None while the key is locked.
     ends: Option<Instant>,
     error: Option<String>,
+}
+
+/// Kept for later rounds, since every login leaves a token in the service.
+struct KeptSession {
+    session: Session,
+    since: Instant,
 }
 
 impl LeaseKeeper {
@@ -78,15 +84,53 @@ impl LeaseKeeper {
     }
 
     /// Unwraps every key, with at most one login. Returns whether the service was available.
-    async fn renew(&self, session: &mut Option<Session>) -> bool {
+    async fn renew(&self, kept: &mut Option<KeptSession>) -> bool {
+        // A token outlives the revocation of its login, so only a new login notices that.
         // A token file is cheap to read, and its new token should be used before the old one ends.
-        session.take_if(|_| self.service.login == Login::Token);
-        let mut round = Round { service: &self.service, session, has_logged_in: false, failure: None };
-        let mut is_available = true;
+        kept.take_if(|kept| self.service.login == Login::Token || kept.since.elapsed() >= self.duration / 3);
+        if let Some(KeptSession { session, .. }) = kept.as_ref() {
+            let failures = self.unwrap_all(session).await;
+            if failures.len() < self.ring.wrapped().count() {
+                return self.record_failures(failures);
+            }
+        }
+        // If no key is unwrapped, the token may have ended or the CA changed. A login reads the files anew.
+        *kept = None;
+        let since = Instant::now();
+        let failures = match self.service.log_in().await {
+            Ok(session) => {
+                let failures = self.unwrap_all(&session).await;
+                *kept = Some(KeptSession { session, since });
+                failures
+            }
+            Err(error) => self.ring.wrapped().map(|(name, _)| (name, error.clone())).collect(),
+        };
+        self.record_failures(failures)
+    }
+
+    /// Records the keys that the service unwraps, and returns the names of the others.
+    async fn unwrap_all(&self, session: &Session) -> Vec<(&str, KeyServiceError)> {
+        let mut failures: Vec<(&str, KeyServiceError)> = Vec::new();
         for (name, wrapped) in self.ring.wrapped() {
-            let key = round.unwrap(wrapped).await;
-            is_available &= !key.as_ref().is_err_and(KeyServiceError::is_transient);
-            self.record(name, key.map_err(|error| error.to_string()));
+            let key = match failures.last() {
+                // Each further key would wait for the same deadline.
+                Some((_, error @ KeyServiceError::Unreachable(_))) => Err(error.clone()),
+                _ => session.unwrap(wrapped).await,
+            };
+            match key {
+                Ok(key) => self.record(name, Ok(key)),
+                Err(error) => failures.push((name, error)),
+            }
+        }
+        failures
+    }
+
+    /// Returns whether the service was available.
+    fn record_failures(&self, failures: Vec<(&str, KeyServiceError)>) -> bool {
+        let mut is_available = true;
+        for (name, error) in failures {
+            is_available &= !error.is_transient();
+            self.record(name, Err(error.to_string()));
         }
         is_available
     }
@@ -145,39 +189,5 @@ fn publish(leases: &BTreeMap<String, Lease>) {
     for state in STATES {
         let count = leases.values().filter(|lease| state_of(lease) == state).count();
         metrics::gauge!(WRAPPED_KEYS, "state" => state).set(count as f64);
-    }
-}
-
-/// One attempt at all keys.
-struct Round<'a> {
-    service: &'a KeyService,
-    /// Kept for the next round, since every login leaves a token in the service.
-    session: &'a mut Option<Session>,
-    has_logged_in: bool,
-    /// What would happen to the remaining keys, too.
-    failure: Option<KeyServiceError>,
-}
-
-impl Round<'_> {
-    async fn unwrap(&mut self, wrapped: &WrappedKey) -> Result<CipherKey, KeyServiceError> {
-        loop {
-            if let Some(failure) = &self.failure {
-                return Err(failure.clone());
-            }
-            if let Some(session) = self.session.as_ref() {
-                match session.unwrap(wrapped).await {
-                    Err(KeyServiceError::Denied(_)) if !self.has_logged_in => {}
-                    Err(error @ KeyServiceError::Unreachable(_)) => {
-                        return Err(self.failure.insert(error).clone());
-                    }
-                    key => return key,
-                }
-            }
-            self.has_logged_in = true;
-            match self.service.log_in().await {
-                Ok(session) => *self.session = Some(session),
-                Err(error) => self.failure = Some(error),
-            }
-        }
     }
 }

@@ -262,8 +262,8 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_KEY_SERVICE_NAMESPACE", value_name = "NAME")]
     pub(super) key_service_namespace: Option<String>,
 
-    /// How long a key works after the key service last unwrapped it: the longest outage that is survived, and the longest
-    /// delay of a revocation [default: 1h]
+    /// How long a key works after the key service last unwrapped it: the longest outage that is survived. A revocation
+    /// can take up to a third longer [default: 1h]
     #[arg(long, env = "ESKER_KEY_LEASE", value_name = "TIME")]
     pub(super) key_lease: Option<Time>,
 
