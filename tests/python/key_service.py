@@ -356,7 +356,13 @@ def swapped(vault: Vault) -> None:
     Path("swapped").write_text("".join(" ".join(line) + "\n" for line in lines))
     with gateway(settings) as server:
         server.fill()
-    with gateway(settings | {"ESKER_KEY_RING": "swapped"}) as server:
+    with own_port() as port, own_port() as console:
+        addresses = {"ESKER_ADDRESS": f"127.0.0.1:{port}", "ESKER_CONSOLE_ADDRESS": f"127.0.0.1:{console}"}
+        refused = run([ESKER, "server"], server.variables | addresses | {"ESKER_KEY_RING": "swapped"}, None)
+    assert refused.code and "the new key two can't be used" in refused.output, refused
+    Path("known").write_text(" ".join(lines[0]) + "\n")
+    with gateway(settings | {"ESKER_KEY_RING": "known"}) as server:
+        assert [key["name"] for key in server.json("admin key list")["keys"]] == ["one"]
         server.finding("key_locked", "does not match the fingerprint")
         server.assert_locked("GET", "/data/small")
         server.assert_locked("PUT", "/data/new", TEXT)

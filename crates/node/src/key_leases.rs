@@ -40,6 +40,8 @@ struct Lease {
     /// None while the key is locked.
     ends: Option<Instant>,
     error: Option<String>,
+    /// Whether the service last unwrapped the line to a key with another fingerprint.
+    is_other_key: bool,
 }
 
 /// Kept for later rounds, since every login leaves a token in the service.
@@ -81,6 +83,11 @@ impl LeaseKeeper {
         };
         let keys = self.leases().iter().map(describe).collect();
         GatewayLeases { gateway: gateway.to_owned(), service: self.service.endpoint.to_string(), keys }
+    }
+
+    /// Whether the line of this name is known not to have the key of its fingerprint.
+    pub(crate) fn is_other_key(&self, name: &str) -> bool {
+        self.leases().get(name).is_some_and(|lease| lease.is_other_key)
     }
 
     /// Unwraps every key, with at most one login. Returns whether the service was available.
@@ -138,13 +145,20 @@ impl LeaseKeeper {
     fn record(&self, name: &str, key: Result<CipherKey, String>) {
         let mut leases = self.leases();
         let lease = leases.entry(name.to_owned()).or_default();
-        let error = key.and_then(|key| self.ring.unlock(name, key).map_err(|error| error.to_string())).err();
+        let error = match key {
+            Ok(key) => {
+                let mismatch = self.ring.unlock(name, key).err();
+                lease.is_other_key = mismatch.is_some();
+                mismatch.map(|error| error.to_string())
+            }
+            Err(error) => Some(error),
+        };
         match &error {
             None if lease.error.is_some() || lease.ends.is_none() => {
-                tracing::info!(key = name, "unwrapped a key")
+                tracing::info!(key = name, "unwrapped a key");
             }
             Some(error) if lease.error.as_ref() != Some(error) => {
-                tracing::warn!(key = name, error, "can't unwrap a key")
+                tracing::warn!(key = name, error, "can't unwrap a key");
             }
             _ => {}
         }

@@ -1,6 +1,8 @@
 //! Compares this gateway's key ring with what the cluster needs, and registers it: names and fingerprints, never a key.
 
+use crate::key_leases::LeaseKeeper;
 use crate::metadata_client::MetadataClient;
+use crate::open_stores::World;
 use crate::proposals::Proposals;
 
 use crate::settings::{MissingKeys, Settings};
@@ -10,7 +12,7 @@ use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
 use esker_index::query::{CountEnvelopes, ListIdentities};
 use esker_rpc::{Metadata, MetadataExt as _};
-use esker_seal::KeyRing;
+use esker_seal::{KeyRing, OtherKey};
 use esker_types::{FormatLevel, GroupId, NodeId, NodeRole};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,6 +50,7 @@ pub(crate) type RingWatch = watch::Receiver<Option<RingState>>;
 /// What a gateway needs to agree with the others.
 pub(crate) struct RingKeeper {
     pub(crate) ring: Option<Arc<KeyRing>>,
+    pub(crate) leases: Option<Arc<LeaseKeeper>>,
     pub(crate) missing_keys: MissingKeys,
     /// Its name among the gateways.
     pub(crate) name: String,
@@ -59,6 +62,7 @@ pub(crate) struct RingKeeper {
 impl RingKeeper {
     pub(crate) fn new(
         settings: &Settings,
+        world: &World,
         node: NodeId,
         access: &MetadataClient,
         proposals: Proposals,
@@ -66,6 +70,7 @@ impl RingKeeper {
         let (metadata, views) = (access.metadata.clone(), access.views.clone());
         RingKeeper {
             ring: settings.key_ring.clone(),
+            leases: world.key_leases.clone(),
             missing_keys: settings.missing_keys,
             name: gateway_name(node, &settings.cluster.address()),
             metadata,
@@ -114,6 +119,14 @@ impl RingKeeper {
         let mut mark = before.clone();
         mark.set_gateways(gateways.map(|(id, node)| gateway_name(*id, &node.info.address)));
         let own: Vec<(&str, &str)> = self.ring.iter().flat_map(|ring| ring.fingerprints()).collect();
+        let new = own.iter().filter(|(name, _)| before.fingerprint(name).is_none());
+        let new_keys: Vec<String> = new.map(|(name, _)| (*name).to_owned()).collect();
+        // A registration is for good, and such a key could become active without ever being usable (enterprise 4).
+        if let Some(leases) = &self.leases
+            && let Some(name) = new_keys.iter().find(|name| leases.is_other_key(name))
+        {
+            return refused(format!("the new key {name} can't be used: {OtherKey}"));
+        }
         if let Err(error) = mark.register(&self.name, &own) {
             return refused(error.to_string());
         }
@@ -123,8 +136,6 @@ impl RingKeeper {
         if mark.active().is_none() && self.ring.is_some() {
             remarks.push("new objects are not encrypted until every gateway has the key ring".to_owned());
         }
-        let new = own.iter().filter(|(name, _)| before.fingerprint(name).is_none());
-        let new_keys = new.map(|(name, _)| (*name).to_owned()).collect();
         Ok(RingState { refusal: None, remarks, active: mark.active().map(str::to_owned), new_keys })
     }
 

@@ -259,7 +259,8 @@ impl Node {
         let (state, watch) = watch::channel(None);
         if settings.cluster.roles.has(NodeRole::Gateway) {
             let proposals = Proposals(self.access.proposer(world));
-            let keeper = RingKeeper::new(settings, self.unjoined_node.dir.node(), &self.access, proposals);
+            let keeper =
+                RingKeeper::new(settings, world, self.unjoined_node.dir.node(), &self.access, proposals);
             self.access.go_on(keeper.run(state));
         }
         watch

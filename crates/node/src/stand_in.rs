@@ -98,7 +98,7 @@ impl StandIn {
         access.go_on(Arc::new(keeper).run());
         if access.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Four {
             let (state, mut ring) = watch::channel(None);
-            access.go_on(RingKeeper::new(settings, node, access, proposals).run(state));
+            access.go_on(RingKeeper::new(settings, world, node, access, proposals).run(state));
             if ring.wait_for(Option::is_some).await.ok()?.as_ref()?.refusal.is_some() {
                 return None;
             }

@@ -48,7 +48,7 @@ fn a_revocation_locks_one_key_and_a_rewrap_waits_for_it() {
     passes("revocation");
 }
 
-// enterprise 3
+// enterprise 3, 4
 #[test]
 #[ignore = "only with --long: the_commands_of_the_guide seals Vault"]
 fn swapped_ciphertexts_stay_locked() {
