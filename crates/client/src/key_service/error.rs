@@ -13,7 +13,7 @@ pub enum KeyServiceError {
     /// No reply came.
     #[error("{0}")]
     Unreachable(String),
-    /// The service is sealed or failing, or the secret's file is not there yet.
+    /// The service is sealed or failing, or the secret's file is not there yet or hangs.
     #[error("{0}")]
     Unavailable(String),
     /// The token is invalid, or lacks the permission. Vault does not always say which.
@@ -73,7 +73,7 @@ mod tests {
         let error =
             KeyServiceError::of_reply("auth/approle/login", StatusCode::BAD_REQUEST, &reply, "hunter2");
         let text = error.to_string();
-        assert!(text.contains("with 400 (bad * token … ") && text.len() < 500, "{text}");
+        assert!(text.contains("with 400 (\"bad * token … ") && text.len() < 500, "{text}");
         assert!(!text.contains(char::is_control), "{text}");
     }
 }

@@ -6,11 +6,16 @@ use KeyServiceError::{Refused, Unavailable, Unreachable};
 use esker_seal::{CipherKey, TransitKey, WrappedKey};
 use serde_json::{Value, json};
 use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
-/// For one call. Whoever calls retries.
+/// For one call, and for reading the files. Whoever calls retries.
 const DEADLINE: Duration = Duration::from_secs(5);
 const REPLY_BYTES_MAX: usize = 256 << 10;
 const SECRET_BYTES_MAX: u64 = 64 << 10;
+
+/// Held by the thread that reads the files. One that hangs can't be cancelled, so no other is started until it returns.
+static READING: Semaphore = Semaphore::const_new(1);
 
 /// A token, and the connection that it is used on. It has no `Debug`, so that the token can't be logged.
 pub struct Session {
@@ -29,9 +34,13 @@ impl KeyService {
     /// # Errors
     /// A file can't be used, or the service does not answer or refuses.
     pub async fn log_in(&self) -> Result<Session, KeyServiceError> {
-        let service = self.clone();
-        let read = esker_env::spawn_blocking(move || service.read_files()).await;
-        let (caller, secret) = read.map_err(|error| Unavailable(error.to_string()))??;
+        let (caller, secret) = timeout(DEADLINE, self.read_files_in_turn()).await.map_err(|_| {
+            Unavailable(format!(
+                "--key-service-secret-file {} or the CA's file can't be read within {} s: check their file systems",
+                self.secret_file.display(),
+                DEADLINE.as_secs()
+            ))
+        })??;
         let (mount, body) = match &self.login {
             Login::Token => return Ok(Session { caller, token: secret }),
             Login::AppRole { mount, role_id } => (mount, json!({ "role_id": role_id, "secret_id": secret })),
@@ -41,6 +50,16 @@ impl KeyService {
         let reply = caller.post(&path, "", &body, &secret).await?;
         let token = reply["auth"]["client_token"].as_str().filter(|token| is_token(token));
         Ok(Session { token: token.ok_or_else(|| unexpected(&path))?.to_owned(), caller })
+    }
+
+    async fn read_files_in_turn(&self) -> Result<(Caller, String), KeyServiceError> {
+        let turn = READING.acquire().await.map_err(|error| Unavailable(error.to_string()))?;
+        let service = self.clone();
+        let read = esker_env::spawn_blocking(move || {
+            let _turn = turn;
+            service.read_files()
+        });
+        read.await.map_err(|error| Unavailable(error.to_string()))?
     }
 
     fn read_files(&self) -> Result<(Caller, String), KeyServiceError> {
@@ -136,4 +155,25 @@ fn is_token(text: &str) -> bool {
 /// Does not quote the reply, which may have a key or a token.
 fn unexpected(path: &str) -> KeyServiceError {
     Refused(format!("unexpected reply to {path}: check that --key-service names a Vault"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Endpoint;
+
+    // enterprise 2
+    #[tokio::test(start_paused = true)]
+    async fn a_login_gives_up_while_an_earlier_read_hangs() {
+        let service = KeyService {
+            endpoint: Endpoint::parse("https://127.0.0.1:1").unwrap(),
+            ca_file: None,
+            namespace: None,
+            login: Login::Token,
+            secret_file: "secret".into(),
+        };
+        let _hanging = READING.acquire().await.unwrap();
+        let error = service.log_in().await.err().unwrap();
+        assert!(matches!(&error, Unavailable(why) if why.contains("can't be read within 5 s")), "{error}");
+    }
 }
