@@ -260,6 +260,10 @@ def first_start(vault: Vault) -> None:
             server.assert_locked("PUT", "/early/a", body)
         server.assert_locked("POST", "/early/a?uploads")
         assert server.store.ok("GET", "/early?encryption").texts("SSEAlgorithm") == ["AES256"]
+        rule = b"<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>"
+        server.store.ok("PUT", "/early?encryption", b"<ServerSideEncryptionConfiguration>" + rule + b"</ServerSideEncryptionConfiguration>")
+        assert server.store.ok("GET", "/early?encryption").texts("SSEAlgorithm") == ["aws:kms"]
+        server.store.ok("DELETE", "/early?encryption")
         assert server.json("admin key list")["active"] == "one"
         vault.unseal()
         server.await_renewed()

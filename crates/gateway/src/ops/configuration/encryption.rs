@@ -2,6 +2,7 @@
 
 use super::{OpContext, absent};
 use crate::reply::{Reply, empty, xml};
+use esker_objects::key_ring::is_locked_key;
 use esker_objects::route::BucketRef;
 use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
 use esker_s3::xml::read;
@@ -25,10 +26,17 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketRef) -> Result<Reply, 
 pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketRef, document: &[u8]) -> Result<Reply, S3Error> {
     let encryption = read::bucket_encryption(document)?;
     // A default that no write could follow is refused now.
-    match &encryption.default {
-        None => {}
-        Some(DefaultEncryption::Managed) => drop(cx.core.named_key(None).await?),
-        Some(DefaultEncryption::Named(id)) => drop(cx.core.named_key(id.as_deref()).await?),
+    if let Some(default) = &encryption.default {
+        let id = match default {
+            DefaultEncryption::Managed => None,
+            DefaultEncryption::Named(id) => id.as_deref(),
+        };
+        // A locked key is expected back, and a start with `--apply` must not wait for it (enterprise 4).
+        if let Err(error) = cx.core.named_key(id).await
+            && !is_locked_key(&error)
+        {
+            return Err(error);
+        }
     }
     cx.core.set_bucket_setting(bucket, Some(&encryption)).await?;
     Ok(empty(StatusCode::OK))
