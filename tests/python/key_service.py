@@ -412,13 +412,20 @@ def restore(vault: Vault) -> None:
 
 
 def cluster(vault: Vault) -> None:
+    def is_unanswered(node: Gateway, peer: str) -> bool:
+        # It may fail while a leader is elected.
+        done = node.run("admin key list --json", None)
+        return not done.code and json.loads(done.stdout)["unanswered"] == [peer]
+
     settings = set_up(vault, "one", "two")
     allow(vault, "one", policy="narrow")
     with ExitStack() as stack:
         peers = [f"127.0.0.1:{stack.enter_context(own_port())}" for _ in range(3)]
         shared = {"ESKER_KEY_RING": "ring", "ESKER_PEERS": ",".join(peers), "ESKER_CLUSTER_SECRET": "the secret of the cluster"}
         each = [settings, settings, login(vault, "token", token(vault, "narrow"), "narrow")]
-        nodes = [stack.enter_context(launched(shared | own | {"ESKER_CLUSTER_ADDRESS": peer}, f"node{at}")) for at, (peer, own) in enumerate(zip(peers, each))]
+        servers = [launched(shared | own | {"ESKER_CLUSTER_ADDRESS": peer}, f"node{at}") for at, (peer, own) in enumerate(zip(peers, each))]
+        last = stack.enter_context(ExitStack())
+        nodes = [owner.enter_context(server) for owner, server in zip([stack, stack, last], servers)]
         for node in nodes:
             await_ready(node)
         for node in nodes:
@@ -430,6 +437,9 @@ def cluster(vault: Vault) -> None:
         nodes[0].run("admin key activate two")
         nodes[0].fill()
         nodes[2].assert_reads()
+        last.close()
+        eventually("the list names the stopped gateway", lambda: is_unanswered(nodes[0], peers[2]))
+        assert f"No answer from {peers[2]}" in nodes[0].run("admin key activate one").stdout
 
 
 def failures(vault: Vault) -> None:

@@ -128,7 +128,8 @@ pub(crate) async fn list(core: &Core, node: Option<&dyn AdminApi>) -> Result<Key
         default_of: defaults.remove(name).unwrap_or_default(),
         locked_on: leases.locked_on(name),
     });
-    Ok(KeyList { active: mark.active().map(str::to_owned), keys: keys.collect() })
+    let keys = keys.collect();
+    Ok(KeyList { active: mark.active().map(str::to_owned), keys, unanswered: leases.unanswered })
 }
 
 pub(crate) async fn activate(

@@ -173,6 +173,11 @@ impl Ring {
                 remarks += &format!("\nBuckets whose default encryption names {name}: {names}{more}\n");
             }
         }
+        if !self.list.unanswered.is_empty() {
+            let gateways = self.list.unanswered.join(", ");
+            remarks +=
+                &format!("\nNo answer from {gateways}, so it is not known whether keys are locked there\n");
+        }
         let changed = self.changed.map(|changed| format!("{changed} changed\n\n")).unwrap_or_default();
         format!("{changed}{rows}\n{remarks}")
     }

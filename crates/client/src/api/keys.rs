@@ -9,6 +9,9 @@ pub struct KeyList {
     pub active: Option<String>,
     /// In order of their names.
     pub keys: Vec<KeyStatus>,
+    /// The gateways that did not answer, on which any key may be locked. Releases up to 0.5.0 don't report them.
+    #[serde(default)]
+    pub unanswered: Vec<String>,
 }
 
 /// One key of the ring.

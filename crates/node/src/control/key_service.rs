@@ -1,8 +1,9 @@
 //! Asks every gateway about its wrapped keys, and makes findings of the answers (enterprise 5).
 
 use super::changes::ALIVE;
-use super::node::NodeControl;
+use super::node::{Member, NodeControl};
 use super::status::Status;
+use crate::key_ring::read_mark;
 use esker_client::api::cluster::findings::Finding;
 use esker_client::api::cluster::key_leases::{GatewayLeases, KeyLease, KeyLeases};
 use esker_client::api::cluster::kinds;
@@ -26,25 +27,60 @@ impl NodeControl {
         Some(self.lease_keeper.as_ref()?.describe(name))
     }
 
-    /// The wrapped keys of all gateways, but for those that are known to be down.
-    pub(super) async fn all_key_leases(&self) -> KeyLeases {
-        let mut all = KeyLeases { gateways: Vec::from_iter(self.own_key_leases()), unanswered: Vec::new() };
-        let Ok(member) = self.member() else { return all };
-        let Some(view) = member.views.latest() else { return all };
-        let gateways = view.nodes().iter().filter(|(node, record)| {
-            let is_down = member.report.silent_for(*node).is_some_and(|silent| silent >= ALIVE);
-            record.takes_part() && record.info.roles.has(NodeRole::Gateway) && !is_down
-        });
-        // The disks of one server share its gateway.
-        let mut others: BTreeSet<&str> =
-            gateways.filter_map(|(_, record)| NodeAddress::parse(&record.info.address).process()).collect();
+    /// The wrapped keys of all gateways. Those that are known to be down count as unanswered.
+    pub(super) async fn all_key_leases(&self) -> Result<KeyLeases, ControlError> {
+        let (up, down) = self.other_gateways()?;
+        let mut all = self.ask_key_leases(&up).await;
+        all.unanswered.extend(down);
+        all.unanswered.sort();
+        Ok(all)
+    }
+
+    /// For the status, which has its own findings about nodes that are down, and about a node that is cut off.
+    pub(super) async fn status_key_leases(&self, member: &Member) -> KeyLeases {
+        let (up, _) = self.other_gateways().unwrap_or_default();
+        let mut all = self.ask_key_leases(&up).await;
+        if all.gateways.is_empty() && !all.unanswered.is_empty() {
+            // The silent gateways may be the only ones with wrapped keys, unless the store has no keys at all.
+            let mark = timeout(TIMEOUT, read_mark(member.report.metadata())).await;
+            if matches!(mark, Ok(Ok((_, mark))) if mark.keys().next().is_none()) {
+                all.unanswered.clear();
+            }
+        }
+        all
+    }
+
+    /// The addresses of the other gateways: those that may answer, and those that are known to be down.
+    fn other_gateways(&self) -> Result<(Vec<String>, Vec<String>), ControlError> {
+        let member = self.member()?;
+        let no_view = || ControlError::Unavailable("this node does not know the gateways yet".to_owned());
+        let view = member.views.latest().ok_or_else(no_view)?;
         let own = self.founding.hello().address;
-        others.remove(NodeAddress::parse(&own).process().unwrap_or_default());
+        let (mut up, mut down) = (BTreeSet::new(), BTreeSet::new());
+        for (node, record) in view.nodes().iter() {
+            // The disks of one server share its gateway.
+            if let Some(address) = NodeAddress::parse(&record.info.address).process()
+                && Some(address) != NodeAddress::parse(&own).process()
+                && record.takes_part()
+                && record.info.roles.has(NodeRole::Gateway)
+            {
+                let is_down = member.report.silent_for(*node).is_some_and(|silent| silent >= ALIVE);
+                let addresses = if is_down { &mut down } else { &mut up };
+                addresses.insert(address.to_owned());
+            }
+        }
+        down.retain(|address| !up.contains(address));
+        Ok((Vec::from_iter(up), Vec::from_iter(down)))
+    }
+
+    /// The wrapped keys of this gateway and of `others`.
+    async fn ask_key_leases(&self, others: &[String]) -> KeyLeases {
+        let mut all = KeyLeases { gateways: Vec::from_iter(self.own_key_leases()), unanswered: Vec::new() };
         let asked: Vec<_> = others.iter().map(|address| self.key_leases_at(address)).collect();
         for (address, answer) in others.iter().zip(join_all(asked).await) {
             match answer {
                 Some(leases) => all.gateways.extend(leases),
-                None => all.unanswered.push((*address).to_owned()),
+                None => all.unanswered.push(address.clone()),
             }
         }
         all.gateways.sort_by(|one, other| one.gateway.cmp(&other.gateway));
@@ -63,9 +99,6 @@ impl NodeControl {
 
 /// Adds the leases to the status of a store that uses a key service, and returns what needs attention.
 pub(super) fn assess(status: &mut Status, leases: KeyLeases) -> Vec<Finding> {
-    if leases.gateways.is_empty() {
-        return Vec::new();
-    }
     let mut findings = Vec::new();
     for GatewayLeases { gateway, keys, .. } in &leases.gateways {
         findings.extend(keys.iter().filter_map(|key| finding(gateway, key)));
@@ -74,6 +107,9 @@ pub(super) fn assess(status: &mut Status, leases: KeyLeases) -> Vec<Finding> {
         kinds::CHECK_UNANSWERED
             .finding(format!("{gateway} did not answer, so it is not known whether its keys are locked"))
     }));
+    if leases.gateways.is_empty() {
+        return findings;
+    }
     let services: BTreeSet<&str> = leases.gateways.iter().map(|it| it.service.as_str()).collect();
     let keys: BTreeSet<&str> =
         leases.gateways.iter().flat_map(|it| &it.keys).map(|key| key.name.as_str()).collect();
@@ -105,7 +141,7 @@ mod tests {
 
     // enterprise 5
     #[test]
-    fn locked_and_expiring_keys_and_silent_gateways_are_findings_only_with_a_key_service() {
+    fn locked_and_expiring_keys_and_silent_gateways_are_findings() {
         let key = |name: &str, seconds_left, error: Option<&str>| KeyLease {
             name: name.to_owned(),
             seconds_left,
@@ -115,7 +151,11 @@ mod tests {
             vec![key("a", Some(9), None), key("b", Some(61), Some("sealed")), key("c", None, Some("denied"))];
         let mut leases = KeyLeases { gateways: Vec::new(), unanswered: vec!["y:1".to_owned()] };
         let mut status = Status::default();
-        assert!(assess(&mut status, leases.clone()).is_empty() && status == Status::default());
+        let silent = kinds::CHECK_UNANSWERED
+            .finding("y:1 did not answer, so it is not known whether its keys are locked");
+        assert!(assess(&mut status, KeyLeases::default()).is_empty());
+        assert_eq!(assess(&mut status, leases.clone()), std::slice::from_ref(&silent));
+        assert_eq!(status, Status::default());
 
         leases.gateways.push(GatewayLeases {
             gateway: "x:1".to_owned(),
@@ -129,8 +169,7 @@ mod tests {
                 kinds::KEY_SERVICE_FAILING
                     .finding("the key b will be locked on x:1 within 2 minutes: sealed"),
                 kinds::KEY_LOCKED.finding("the key c is locked on x:1: denied"),
-                kinds::CHECK_UNANSWERED
-                    .finding("y:1 did not answer, so it is not known whether its keys are locked"),
+                silent,
             ]
         );
         assert_eq!(status.notes, ["the key service at https://v wraps 3 keys for 1 gateway"]);

@@ -314,7 +314,7 @@ impl AdminApi for NodeControl {
             AdminRequest::Status => self.collect_status().await,
             AdminRequest::MetricHistory(node) => self.metric_history(node).await,
             AdminRequest::Trace(poll) => self.trace_all(&poll).await,
-            AdminRequest::KeyLeases => json(&self.all_key_leases().await),
+            AdminRequest::KeyLeases => json(&self.all_key_leases().await?),
             AdminRequest::Shred(ticket) => self.shred_all(ticket).await,
             AdminRequest::Add(address) => json(&AddedNode { node: self.add(address).await?.to_string() }),
             AdminRequest::Drain(node) => self.drain(node).await.map(empty),
@@ -377,7 +377,7 @@ impl NodeControl {
         };
         member
             .report
-            .collect(disks, member.rivals.problems(), Box::pin(self.all_key_leases()), &*self.peers)
+            .collect(disks, member.rivals.problems(), Box::pin(self.status_key_leases(member)), &*self.peers)
             .await
     }
 

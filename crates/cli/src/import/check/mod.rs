@@ -82,7 +82,7 @@ struct Checker<'a> {
 }
 
 pub(super) async fn run(cx: &Context, source: &Source, options: &Options) -> Result<Report, Error> {
-    let KeyList { active, keys } = match cx.client.json(Call::ListEncryptionKeys.request()).await {
+    let KeyList { active, keys, .. } = match cx.client.json(Call::ListEncryptionKeys.request()).await {
         Err(error) if error.is("AccessDenied") => {
             return Err(Error::Failed(format!("{NEEDS_ADMIN}\n{error}")));
         }
