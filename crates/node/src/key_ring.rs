@@ -101,7 +101,7 @@ impl RingKeeper {
     }
 
     async fn compare(&self) -> Result<RingState, AnyError> {
-        let (known, before) = read_mark(&*self.metadata).await?;
+        let (known, before) = self.mark().await?;
         if self.ring.is_none() && before == RingMark::default() {
             return Ok(RingState::default());
         }
@@ -161,13 +161,13 @@ impl RingKeeper {
         };
         Ok(needed.into_iter().map(sentence).collect())
     }
-}
 
-/// What the cluster knows, and the version of the identities that says so.
-pub(crate) async fn read_mark(metadata: &dyn Metadata) -> Result<(u64, RingMark), AnyError> {
-    let query = ListIdentities { after: Some(RingMark::BEFORE.to_owned()) };
-    let page = metadata.ask(GroupId::DIRECTORY, query).await?;
-    let row = page.entries.iter().find(|(name, _)| name == RingMark::ROW);
-    let mark = row.map(|(_, value)| RingMark::read(value).ok_or("its row can't be read"));
-    Ok((page.version, mark.transpose()?.unwrap_or_default()))
+    /// What the cluster knows, and the version of the identities that says so.
+    async fn mark(&self) -> Result<(u64, RingMark), AnyError> {
+        let query = ListIdentities { after: Some(RingMark::BEFORE.to_owned()) };
+        let page = self.metadata.ask(GroupId::DIRECTORY, query).await?;
+        let row = page.entries.iter().find(|(name, _)| name == RingMark::ROW);
+        let mark = row.map(|(_, value)| RingMark::read(value).ok_or("its row can't be read"));
+        Ok((page.version, mark.transpose()?.unwrap_or_default()))
+    }
 }

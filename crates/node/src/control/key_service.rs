@@ -1,9 +1,8 @@
 //! Asks every gateway about its wrapped keys, and makes findings of the answers (enterprise 5).
 
 use super::changes::ALIVE;
-use super::node::{Member, NodeControl};
+use super::node::NodeControl;
 use super::status::Status;
-use crate::key_ring::read_mark;
 use esker_client::api::cluster::findings::Finding;
 use esker_client::api::cluster::key_leases::{GatewayLeases, KeyLease, KeyLeases};
 use esker_client::api::cluster::kinds;
@@ -37,15 +36,16 @@ impl NodeControl {
     }
 
     /// For the status, which has its own findings about nodes that are down, and about a node that is cut off.
-    pub(super) async fn status_key_leases(&self, member: &Member) -> KeyLeases {
+    pub(super) async fn status_key_leases(&self) -> KeyLeases {
         let (up, _) = self.other_gateways().unwrap_or_default();
         let mut all = self.ask_key_leases(&up).await;
-        if all.gateways.is_empty() && !all.unanswered.is_empty() {
-            // The silent gateways may be the only ones with wrapped keys, unless the store has no keys at all.
-            let mark = timeout(TIMEOUT, read_mark(member.report.metadata())).await;
-            if matches!(mark, Ok(Ok((_, mark))) if mark.keys().next().is_none()) {
-                all.unanswered.clear();
-            }
+        // A gateway without wrapped keys shows that the store uses no key service.
+        let view = self.member().ok().and_then(|member| member.views.latest());
+        let own = view.as_ref().and_then(|view| view.node(self.founding.hello().node));
+        let is_any_heard =
+            own.is_some_and(|own| own.info.roles.has(NodeRole::Gateway)) || all.unanswered.len() < up.len();
+        if all.gateways.is_empty() && is_any_heard {
+            all.unanswered.clear();
         }
         all
     }

@@ -377,7 +377,7 @@ impl NodeControl {
         };
         member
             .report
-            .collect(disks, member.rivals.problems(), Box::pin(self.status_key_leases(member)), &*self.peers)
+            .collect(disks, member.rivals.problems(), Box::pin(self.status_key_leases()), &*self.peers)
             .await
     }
 
