@@ -10,6 +10,7 @@ use esker_types::{BucketId, DataId, Extent, FormatLevel, ManifestId, Sequence};
 
 family! {
     /// Commands about thin versions.
+    #[expect(clippy::large_enum_variant, reason = "other families make a command as large")]
     Thin(ThinCommand): RewriteVersions, ChangeThinning,
 }
 

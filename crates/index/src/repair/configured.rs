@@ -84,7 +84,7 @@ impl Repair<'_> {
 
     /// Prepares the rows for the next command in the rest of the log, and returns the command to apply in its place.
     pub fn prepare(&mut self, command: &Command) -> Result<Command, RowsError> {
-        self.allow_rewrite(command)?;
+        self.prepare_thinning(command)?;
         self.evidence.prepared_stretch += u64::from(may_configure(&command.body));
         let guarded = guard_of_put(&command.body);
         let count = guarded.map(|(id, _)| self.count_of(id)).transpose()?.flatten();

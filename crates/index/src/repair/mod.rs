@@ -32,7 +32,7 @@ pub use groups::{Changes, FurtherGroup, join};
 pub use replay::ReplayRows;
 
 use crate::keys::{self, RowKind};
-use crate::records::{GroupRecord, Record, SettingKind};
+use crate::records::{GroupRecord, Record, SettingKind, ThinSetting};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use crate::store::scan::{decode, field, malformed};
@@ -155,6 +155,8 @@ pub struct Repair<'a> {
     /// A lower bound of the count of configuration changes, for each bucket whose true count is unknown.
     count_floors: BTreeMap<BucketId, u64>,
     evidence: configured::Evidence,
+    /// The last setting for thin versions in the rest of the log so far, with the revision that it replaced.
+    thin_settings: BTreeMap<BucketId, (u64, ThinSetting)>,
 }
 
 impl<'a> Repair<'a> {
@@ -174,6 +176,7 @@ impl<'a> Repair<'a> {
             lacks_changes: false,
             count_floors: BTreeMap::new(),
             evidence: configured::Evidence::default(),
+            thin_settings: BTreeMap::new(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Derives the references of deltas to their bases, and which buckets have thin versions (thin 6, 20).
 
 use super::{Finding, Note, Repair, bucket_of, decode, field, malformed, stale_note};
-use crate::command::{Command, CommandBody, ThinCommand};
+use crate::command::{Command, CommandBody, ThinCommand, ThinningChange};
 use crate::keys::{self, RowKind};
 use crate::records::{
     BucketRecord, DeltaCount, KeptRecord, ManifestRecord, ThinSetting, ThinningRecord, VersionBody,
@@ -86,15 +86,27 @@ impl Repair<'_> {
         Ok(())
     }
 
-    /// Lets a rewrite in the rest of the log pass a setting that is in doubt. It almost certainly did, and the old data may be deleted
-    /// by now. The row is marked as stale, so the setting is off again in the end.
-    pub(super) fn allow_rewrite(&mut self, command: &Command) -> Result<(), RowsError> {
-        let CommandBody::Thin(ThinCommand::RewriteVersions(rewrite)) = command.body.unguarded() else {
-            return Ok(());
+    /// Gives a rewrite in the rest of the log the setting that it met, if the row is in doubt: of its old and its new data, the one that
+    /// it left as garbage may be deleted by now. That is the last setting in the log, or else one that allows it, as nearly all do. The row
+    /// is marked as stale, so the setting is off again in the end.
+    pub(super) fn prepare_thinning(&mut self, command: &Command) -> Result<(), RowsError> {
+        let bucket = match command.body.unguarded() {
+            CommandBody::Thin(ThinCommand::RewriteVersions(rewrite)) => rewrite.target.bucket,
+            CommandBody::Thin(ThinCommand::ChangeThinning(change)) => {
+                // Only the first change from a revision took effect.
+                if let ThinningChange::Set { revision, setting, .. } = change.change
+                    && self.thin_settings.get(&change.bucket).is_none_or(|(last, _)| *last < revision)
+                {
+                    self.thin_settings.insert(change.bucket, (revision, setting));
+                }
+                return Ok(());
+            }
+            _ => return Ok(()),
         };
-        let (bucket, row) = (rewrite.target.bucket, keys::thinning(rewrite.target.bucket));
+        let row = keys::thinning(bucket);
         if self.is_in_doubt(&row)? && open_bucket(self.rows, bucket)?.is_some() {
-            let setting = ThinSetting { compress: true, history: true, allow_encrypted: true };
+            let any = ThinSetting { compress: true, history: true, allow_encrypted: true };
+            let setting = self.thin_settings.get(&bucket).map_or(any, |(_, setting)| *setting);
             let record = ThinningRecord { setting, ..load(self.rows, &row)?.unwrap_or_default() };
             self.rows.put(stale_note(&row), Vec::new());
             self.save(row, &record);

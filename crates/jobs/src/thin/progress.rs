@@ -172,7 +172,8 @@ impl Progress {
             let rewritten = running.rewritten + census.rewritten;
             self.running = Some(Running { arrivals, rewritten, tally: Tally::default(), ..running });
         } else {
-            self.judged = if *has_missed { running.judged } else { running.ripe };
+            let is_complete = !has_missed && running.tally.lists_all_failures();
+            self.judged = if is_complete { running.ripe } else { running.judged };
             (self.arrivals, self.is_unsurveyed) = (running.arrivals, *has_missed);
             self.last = Some(running.shown());
             self.failed = running.tally.failed;

@@ -37,6 +37,11 @@ pub(crate) struct Release {
 }
 
 impl Release {
+    /// Whether it has found bases that are to go.
+    pub(crate) fn is_awaiting(&self) -> bool {
+        !self.awaited.is_empty()
+    }
+
     /// Takes one step. Returns whether there are more.
     pub(crate) async fn step(&mut self, objects: &Objects, group: GroupId) -> Result<bool, S3Error> {
         let id = |base: &BaseEntry| *base.manifest.as_bytes();
@@ -70,18 +75,14 @@ impl Release {
         let buckets =
             objects.metadata.ask(group, ListThinning { after: self.walked.map(BucketId), limit: 1 }).await?;
         let Some(bucket) = buckets.first() else { return Ok(false) };
-        let (id, none) = (bucket.bucket.0, Sequence(0));
+        // Nothing is due, and every noncurrent version can be a base, also one that an earlier step has made.
+        let (id, all) = (bucket.bucket.0, Sequence(u64::MAX));
         let walker = Walker {
             objects,
             bucket: &bucket.name,
             route: Route { bucket: bucket.bucket, group },
             prefix: "",
-            rules: Rules {
-                setting: bucket.record.setting,
-                judged: none,
-                ripe: none,
-                forced: Forced::Stranded,
-            },
+            rules: Rules { setting: bucket.record.setting, judged: all, ripe: all, forced: Forced::Stranded },
             retried: &[],
             limit: VERSIONS_PER_PAGE,
             is_dry: false,

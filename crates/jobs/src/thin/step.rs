@@ -142,11 +142,14 @@ impl Tally {
         self.census.failed += count;
         self.census.failures.push(name);
         self.census.failures.truncate(FAILURES_NAMED_MAX);
-        if self.failed.len() < RETRIED_MAX {
+        if self.lists_all_failures() {
             self.failed.push(newest.sequence.0);
-        } else {
-            self.has_missed = true;
         }
+    }
+
+    /// False if there may have been more failures than it keeps.
+    pub(super) fn lists_all_failures(&self) -> bool {
+        self.failed.len() < RETRIED_MAX
     }
 }
 

@@ -11,9 +11,10 @@ use crate::support::thin::{
     upload,
 };
 use crate::thin::model::{Store, steps};
-use esker_index::command::PutObject;
+use esker_index::command::{ChangeThinning, PutObject, ThinningChange};
 use esker_index::invariants;
 use esker_index::keys::{self, RowKind};
+use esker_index::outcome::Refusal;
 use esker_index::query::ListBases;
 use esker_index::records::{ManifestRecord, ThinSetting};
 use esker_index::repair::{Finding, LostCommits, Subject};
@@ -341,12 +342,19 @@ fn the_rest_of_the_log_rewrites_and_releases_deltas_whose_counts_are_lost() {
 }
 
 #[test]
-fn the_rest_of_the_log_rewrites_although_the_setting_is_lost() {
+fn a_rewrite_in_the_rest_of_the_log_ends_as_it_did_although_the_setting_is_lost() {
     let mut group = thinned();
-    let version = upload(&mut group, plain("a", 1));
+    let versions = [1, 2].map(|number| upload(&mut group, plain("a", number)));
     esker_index::rows::Rows::delete(&mut group.rows, keys::thinning(BUCKET));
-    let (damaged, log) = (vec![under(&keys::thinning(BUCKET))], vec![version.compress(2).into()]);
-    let (refusals, findings) = recover(&mut group, damaged, LostCommits::None, log);
-    assert_eq!((refusals, findings), (vec![None], vec![Finding::Thinning(name())]));
+    let set = |setting| {
+        let change = ThinningChange::Set { revision: 7, setting, progress: String::new() };
+        ChangeThinning { bucket: BUCKET, change }.into()
+    };
+    let [before, after] = [0, 1].map(|at| versions[at].compress(3 + at as u64).into());
+    let log = vec![before, set(ThinSetting::default()), set(EVERYTHING), after];
+    let (refusals, findings) =
+        recover(&mut group, vec![under(&keys::thinning(BUCKET))], LostCommits::None, log);
+    assert_eq!((refusals[0], refusals[3]), (None, Some(Refusal::JobChanged)));
+    assert_eq!(findings, [Finding::Thinning(name())]);
     assert_eq!(thinning(&group, BUCKET).setting, ThinSetting::default());
 }

@@ -260,7 +260,8 @@ impl Erasing<'_> {
                 let next = self.remove(&at, |version| !is_object(version)).await?;
                 next.map_or_else(|| first_pass(false), Stage::Markers)
             }
-            Stage::Bases(pass, mut release) => {
+            Stage::Bases(mut pass, mut release) => {
+                pass.had_holders |= release.is_awaiting();
                 if Box::pin(release.step(objects, self.selection.route.group)).await? {
                     return Ok(Some(Stage::Bases(pass, release)));
                 }
