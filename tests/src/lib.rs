@@ -42,6 +42,7 @@ pub mod serves;
 pub mod sigv4;
 pub mod small_disk;
 pub mod small_objects;
+pub mod thin;
 pub mod trial;
 pub mod undo;
 pub mod wait;

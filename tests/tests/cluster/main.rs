@@ -39,5 +39,6 @@ mod second_store;
 mod secrets;
 mod settings;
 mod split_disks;
+mod thin;
 mod traces;
 mod undo;

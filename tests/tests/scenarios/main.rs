@@ -76,6 +76,8 @@ mod stopping;
 mod sub_resources;
 mod temporary;
 mod terminal;
+mod thin;
+mod thin_commands;
 mod tls;
 mod undo;
 mod versioning_copy;
