@@ -11,7 +11,7 @@ pub use waiting::{is_waiting, was_never_added};
 
 use super::CLIENT;
 use super::job_client::JobClient;
-use super::thinning::{await_thin_versions, thin_versions};
+use super::thinning::{is_delta, thin_all, thin_versions, write_deltas};
 use crate::clients::{self, Session, key};
 use crate::watch::Watch;
 use crate::world::gateway::{Gateway, PAUSE, await_level};
@@ -57,19 +57,25 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     await_level(session, FormatLevel::Five).await;
     host.retry(async || add_target(session).await).await;
     let mirrored = session.in_bucket(BUCKET);
-    tokio::join!(add_once_thin(host, &mirrored, clients::BUCKET), change_places(host, session));
+    tokio::join!(add(host, &mirrored, clients::BUCKET), change_places(host, session));
 }
 
-/// A mirror that keeps up fetches each version before it is thin. So with thinning, it is added once there are such versions (thin 18).
-async fn add_once_thin(host: &Gateway, mirror: &Session, of: &str) -> bool {
-    let source = &mirror.in_bucket(of);
-    let before = await_thin_versions(host, source, |_| true).await;
-    let is_open = add(host, mirror, of).await;
-    let unchanged = thin_versions(host, source, |form| before.iter().any(|it| it.manifest == form.manifest));
-    if is_open && !unchanged.await.is_empty() {
-        host.oracle.saw("thin version mirrored");
+/// Adds the standby. A mirror that keeps up fetches each version while it is whole, so with thinning its source gets deltas first,
+/// and it then makes its own (thin 18).
+async fn add_standby(host: &Gateway, primary: &Session, standby: &Session) -> bool {
+    if !primary.has_thinning {
+        return add(host, standby, PAIR[0]).await;
     }
-    is_open
+    write_deltas(host, primary, &key(KEYS)).await;
+    let deltas = thin_versions(host, primary, is_delta).await;
+    if !add(host, standby, PAIR[0]).await {
+        return false;
+    }
+    thin_all(host, standby).await;
+    if !deltas.is_empty() && !thin_versions(host, standby, is_delta).await.is_empty() {
+        host.oracle.saw("delta mirrored and thinned again");
+    }
+    true
 }
 
 async fn add_target(session: &Session) -> Result<(), S3Error> {
@@ -145,7 +151,7 @@ async fn change_places(host: &Gateway, session: &Session) {
     host.retry(async || primary.enable_versioning().await).await;
     let (is_open, is_over) = (Cell::new(false), Cell::new(false));
     let handover = async {
-        is_open.set(add_once_thin(host, standby, PAIR[0]).await);
+        is_open.set(add_standby(host, primary, standby).await);
         sleep(5 * PAUSE).await;
         let is_promoted = is_open.get() && hand_over(host, primary, standby).await;
         sleep(5 * PAUSE).await;

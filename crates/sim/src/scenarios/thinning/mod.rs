@@ -6,7 +6,7 @@
 pub mod end;
 
 use super::job_client::JobClient;
-use super::{CLIENT, erasing, erasure, snapshots, wait};
+use super::{CLIENT, erasing, erasure, mirror, snapshots, wait};
 use crate::clients::content::{framed, value_of};
 use crate::clients::{LISTED_MAX, Portion, Session, Unread, key};
 use crate::world::deal::pick;
@@ -33,8 +33,8 @@ pub(super) const ALIKE: RangeInclusive<u64> = 13 << 10..=17 << 10;
 const FRAMED_KEY: &str = "framed";
 const FRAMED_VERSIONS: usize = 3;
 const KEYS: u64 = 2;
-/// One becomes the new base, and the others its deltas.
-const STRANDED_DELTAS: usize = 3;
+/// If they are stranded, one becomes the new base, and the others its deltas.
+const DELTAS: usize = 3;
 /// The longest times between two requests of the operator, and of the client.
 const CHANGE_MILLIS_MAX: u64 = 2_000;
 const WRITE_MILLIS_MAX: u64 = 1_000;
@@ -75,12 +75,8 @@ pub(super) async fn run(host: &Gateway, session: &Session, thinning: Thinning) {
 
 /// Leaves stranded deltas to a routine pass, however few rewrites the faults have allowed. A node may be replaced meanwhile.
 async fn strand(host: &Gateway, session: &Session) {
-    await_level(session, FormatLevel::Six).await;
     let (key, options) = (key(KEYS), session.options(CLIENT));
-    for _ in 0..STRANDED_DELTAS + 2 {
-        host.retry(async || session.put(&key, session.value_of_length(ALIKE), &options).await).await;
-    }
-    thin_all(host, session).await;
+    write_deltas(host, session, &key).await;
     let forms = host.retry(async || forms(session).await).await;
     for base in forms.iter().filter(|form| form.key == key && form.deltas > 0) {
         host.retry(async || session.delete(&key, Some(base.id.clone()), &options).await).await;
@@ -91,7 +87,8 @@ async fn strand(host: &Gateway, session: &Session) {
 async fn operate(host: &Gateway, session: &Session) {
     await_level(session, FormatLevel::Six).await;
     // These scenarios wait for their own passes.
-    let is_free = |name: &&str| ![erasing::BUCKET, snapshots::BUCKET].contains(name);
+    let is_free =
+        |name: &&str| ![erasing::BUCKET, snapshots::BUCKET].contains(name) && !mirror::PAIR.contains(name);
     let names: Vec<&str> = host.plan.scale.features.buckets().filter(is_free).collect();
     // These receive thin data, and must cope with it whatever their setting (thin 17).
     let mut left = names.clone();
@@ -110,6 +107,16 @@ async fn operate(host: &Gateway, session: &Session) {
         }
         attempt(pick(&host.random, &names), pick(&host.random, REQUESTS)).await;
     }
+}
+
+/// Gives a key a current version, a base and deltas, in a bucket that nobody else steers.
+pub(super) async fn write_deltas(host: &Gateway, session: &Session, key: &ObjectKey) {
+    await_level(session, FormatLevel::Six).await;
+    for _ in 0..DELTAS + 2 {
+        host.retry(async || session.put(key, session.value_of_length(ALIKE), &session.options(CLIENT)).await)
+            .await;
+    }
+    thin_all(host, session).await;
 }
 
 /// Writes versions, and reads and removes old ones. The other buckets rarely lose a base while its deltas stay.
