@@ -68,14 +68,13 @@ fn a_pass_leaves_nothing_in_a_bucket_that_is_deleted_and_recreated_meanwhile() {
     let mut old = ThinBucket::unversioned(node, "dumps");
     old.put("dump", letters(1, 100_000));
     await_blobs(&cluster, 1);
-
-    // The rewrite stores its data on the two others, and waits for this node.
-    cluster.node(slow).pause();
     old.call("set&compress=true");
+
+    // The rewrite stores its data on the two others and waits for this node, unless that already counts as away.
+    cluster.node(slow).pause();
     old.call("run");
-    until("the rewrite has begun", || match metric(node, "esker_storage_puts_total") {
-        0 | 1 => Err(old.call("show").to_string()),
-        _ => Ok(()),
+    old.await_status("the pass is held up", |status| {
+        status["obstacle"].is_string() || metric(node, "esker_storage_puts_total") > 1
     });
     old.delete(0);
     send(node, Request::new("DELETE", "/dumps")).expect_status(204);
