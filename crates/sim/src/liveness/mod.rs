@@ -18,7 +18,7 @@ use crate::world::plan::{Ending, Scale, Versioning};
 use esker_checker::ReadOutcome;
 use esker_index::query::{GetGroupSummary, GetUsage, VersionEntry};
 use esker_objects::upload::Upload;
-use esker_types::{BlobId, FormatLevel, GroupId, NodeId, ObjectKey};
+use esker_types::{BlobId, FormatLevel, GroupId, NodeId, ObjectKey, Timestamp};
 use futures::future::try_join_all;
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
@@ -106,7 +106,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     match end.scale.ending {
         Ending::Complete => Ok(()),
         Ending::Clean => {
-            eventually(CLEAN_LIMIT, CLEAN_PAUSE, async || left_over(reach, &blobs).await).await?;
+            eventually(CLEAN_LIMIT, CLEAN_PAUSE, async || left_over(reach, &blobs, end.time).await).await?;
             all_are_stored(reach, &blobs).await
         }
     }
@@ -337,7 +337,11 @@ async fn missing_replica(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result
 }
 
 /// Garbage, a repair, staged data, or a replica or shard on a node that should not have it, if there is any.
-async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
+async fn left_over(
+    reach: &Reach,
+    blobs: &BTreeMap<BlobId, u64>,
+    time: &SimTime,
+) -> Result<Option<String>, String> {
     match reach.session.ask_groups(GetGroupSummary).await {
         Ok(all) if all.iter().all(|it| (it.garbage_entries, it.garbage_bytes, it.repairs) == (0, 0, 0)) => {}
         other => return Ok(Some(format!("{other:?}"))),
@@ -360,7 +364,9 @@ async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Optio
             is_replica && blobs.contains_key(&blob) && !coded.contains_key(&blob)
                 || shards.contains(&(*node, blob))
         };
-        if let Some(info) = page.blobs.iter().find(|info| !wanted(info.blob)) {
+        // An orphan's age counts from the date in its id, which a clock that was ahead may have given it (`docs/clocks.md`).
+        let must_wait = |blob: BlobId| time.is_beyond_the_run(Timestamp::from_millis(blob.data.millis()));
+        if let Some(info) = page.blobs.iter().find(|info| !wanted(info.blob) && !must_wait(info.blob)) {
             return Ok(Some(format!("{node} has {info:?}")));
         }
     }
