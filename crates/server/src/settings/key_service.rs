@@ -93,7 +93,10 @@ pub(super) fn check(
     let ring = node.key_ring.as_deref();
     let (all, wrapped) = ring.map_or((0, 0), |ring| (ring.fingerprints().count(), ring.wrapped().count()));
     match service {
-        None if wrapped > 0 => Err(invalid("key_service", "missing, but the key ring has wrapped keys")),
+        None if wrapped > 0 => Err(invalid(
+            "key_service",
+            "missing, but the key ring has wrapped keys; give --key-service the address of Vault",
+        )),
         Some(_) if all == 0 => Err(invalid(
             "key_ring",
             "missing, so key_service would encrypt nothing: esker admin key new NAME --wrap MOUNT/KEY prints a line for it",
