@@ -155,8 +155,8 @@ pub struct Repair<'a> {
     /// A lower bound of the count of configuration changes, for each bucket whose true count is unknown.
     count_floors: BTreeMap<BucketId, u64>,
     evidence: configured::Evidence,
-    /// The last setting for thin versions in the rest of the log so far, with the revision that it replaced.
-    thin_settings: BTreeMap<BucketId, (u64, ThinSetting)>,
+    /// The last setting for thin versions in the rest of the log so far, after the revision that it replaced. None if it may have been refused.
+    thin_settings: BTreeMap<BucketId, (u64, Option<ThinSetting>)>,
 }
 
 impl<'a> Repair<'a> {

@@ -93,11 +93,14 @@ impl Repair<'_> {
         let bucket = match command.body.unguarded() {
             CommandBody::Thin(ThinCommand::RewriteVersions(rewrite)) => rewrite.target.bucket,
             CommandBody::Thin(ThinCommand::ChangeThinning(change)) => {
-                // Only the first change from a revision took effect.
+                // Of the changes from one revision, the first that is in time took effect. For the oldest revision, that one may
+                // precede the rest of the log.
+                let last = self.thin_settings.get(&change.bucket).map(|(last, _)| *last);
                 if let ThinningChange::Set { revision, setting, .. } = change.change
-                    && self.thin_settings.get(&change.bucket).is_none_or(|(last, _)| *last < revision)
+                    && command.proposed_at <= command.deadline
+                    && last < Some(revision)
                 {
-                    self.thin_settings.insert(change.bucket, (revision, setting));
+                    self.thin_settings.insert(change.bucket, (revision, last.map(|_| setting)));
                 }
                 return Ok(());
             }
@@ -106,7 +109,7 @@ impl Repair<'_> {
         let row = keys::thinning(bucket);
         if self.is_in_doubt(&row)? && open_bucket(self.rows, bucket)?.is_some() {
             let any = ThinSetting { compress: true, history: true, allow_encrypted: true };
-            let setting = self.thin_settings.get(&bucket).map_or(any, |(_, setting)| *setting);
+            let setting = self.thin_settings.get(&bucket).and_then(|(_, setting)| *setting).unwrap_or(any);
             let record = ThinningRecord { setting, ..load(self.rows, &row)?.unwrap_or_default() };
             self.rows.put(stale_note(&row), Vec::new());
             self.save(row, &record);

@@ -346,15 +346,16 @@ fn a_rewrite_in_the_rest_of_the_log_ends_as_it_did_although_the_setting_is_lost(
     let mut group = thinned();
     let versions = [1, 2].map(|number| upload(&mut group, plain("a", number)));
     esker_index::rows::Rows::delete(&mut group.rows, keys::thinning(BUCKET));
-    let set = |setting| {
-        let change = ThinningChange::Set { revision: 7, setting, progress: String::new() };
+    let set = |revision, setting| {
+        let change = ThinningChange::Set { revision, setting, progress: String::new() };
         ChangeThinning { bucket: BUCKET, change }.into()
     };
+    let off = ThinSetting::default();
     let [before, after] = [0, 1].map(|at| versions[at].compress(3 + at as u64).into());
-    let log = vec![before, set(ThinSetting::default()), set(EVERYTHING), after];
+    let log = vec![set(6, off), before, set(7, off), set(7, EVERYTHING), after];
     let (refusals, findings) =
         recover(&mut group, vec![under(&keys::thinning(BUCKET))], LostCommits::None, log);
-    assert_eq!((refusals[0], refusals[3]), (None, Some(Refusal::JobChanged)));
+    assert_eq!((refusals[1], refusals[4]), (None, Some(Refusal::JobChanged)));
     assert_eq!(findings, [Finding::Thinning(name())]);
     assert_eq!(thinning(&group, BUCKET).setting, ThinSetting::default());
 }
