@@ -167,10 +167,6 @@ impl History {
                 let wants_base = is_included && setting.history && holding.superseded.is_some();
                 return Some((forced_task(is_included), wants_base));
             }
-            // An expansion has failed on it, and is not finished without it.
-            (_, Form::Compressed | Form::Delta(_)) if holding.is_retried && !setting.is_on() => {
-                return Some((forced_task(false), false));
-            }
             (Forced::All, _) | (_, Form::Delta(_)) => return None,
             _ => {}
         }

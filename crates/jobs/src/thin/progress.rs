@@ -37,6 +37,8 @@ pub(super) struct Progress {
     arrivals: u64,
     /// Whether there may be thin versions that the last census lacks, because a pass was dropped or has missed some.
     is_unsurveyed: bool,
+    /// Whether an expansion has left versions thin, which later passes then keep trying.
+    is_expansion_unfinished: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -54,6 +56,8 @@ pub(super) struct Running {
     updated: Time,
     judged: u64,
     ripe: u64,
+    /// Whether it makes every version whole.
+    expands: bool,
     arrivals: u64,
     /// What earlier rounds of an expansion have rewritten.
     rewritten: u64,
@@ -63,7 +67,7 @@ pub(super) struct Running {
 
 impl Running {
     pub(super) fn rules(&self, bucket: &Thinning) -> Rules {
-        let forced = if self.goal == Goal::Expand { Forced::All } else { Forced::Stranded };
+        let forced = if self.expands { Forced::All } else { Forced::Stranded };
         Rules {
             setting: bucket.record.setting,
             judged: Sequence(self.judged),
@@ -133,6 +137,7 @@ impl Progress {
     /// Drops the running pass after a change of the setting, under which everything is to be sampled again.
     pub(super) fn reset(&mut self, bucket: &Thinning, now: Timestamp) {
         (self.running, self.obstacle, self.judged) = (None, None, 0);
+        self.is_expansion_unfinished = false;
         self.mark = Mark { micros: now.0, sequence: bucket.sequence.0 };
     }
 
@@ -150,6 +155,7 @@ impl Progress {
             updated: Time(now),
             judged,
             ripe,
+            expands: goal == Goal::Expand || self.is_expansion_unfinished,
             arrivals: bucket.record.arrivals,
             rewritten: 0,
             after: None,
@@ -175,6 +181,7 @@ impl Progress {
             let is_complete = !has_missed && running.tally.lists_all_failures();
             self.judged = if is_complete { running.ripe } else { running.judged };
             (self.arrivals, self.is_unsurveyed) = (running.arrivals, *has_missed);
+            self.is_expansion_unfinished = running.expands && census.thin_count() > 0;
             self.last = Some(running.shown());
             self.failed = running.tally.failed;
         }

@@ -37,9 +37,16 @@ pub(crate) struct Release {
 }
 
 impl Release {
-    /// Whether it has found bases that are to go.
-    pub(crate) fn is_awaiting(&self) -> bool {
-        !self.awaited.is_empty()
+    /// Whether a group has any base that no version uses.
+    pub(crate) async fn is_needed(objects: &Objects, group: GroupId) -> Result<bool, S3Error> {
+        let mut after = None;
+        loop {
+            let page = objects.metadata.ask(group, ListBases { after, limit: BASES_PER_PAGE }).await?;
+            after = page.last().map(|base| base.manifest);
+            if after.is_none() || page.iter().any(|base| base.versions == 0) {
+                return Ok(after.is_some());
+            }
+        }
     }
 
     /// Takes one step. Returns whether there are more.

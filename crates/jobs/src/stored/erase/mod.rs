@@ -260,8 +260,7 @@ impl Erasing<'_> {
                 let next = self.remove(&at, |version| !is_object(version)).await?;
                 next.map_or_else(|| first_pass(false), Stage::Markers)
             }
-            Stage::Bases(mut pass, mut release) => {
-                pass.had_holders |= release.is_awaiting();
+            Stage::Bases(pass, mut release) => {
                 if Box::pin(release.step(objects, self.selection.route.group)).await? {
                     return Ok(Some(Stage::Bases(pass, release)));
                 }
@@ -279,6 +278,9 @@ impl Erasing<'_> {
                 Stage::Garbage(pass)
             }
             Stage::Garbage(mut pass) => {
+                if !pass.had_holders && !pass.is_last {
+                    pass.had_holders = Release::is_needed(objects, self.selection.route.group).await?;
+                }
                 let had_any = traces::collect_garbage(objects).await?;
                 // Until now, a backup has saved small objects with their garbage.
                 if !pass.is_last {

@@ -162,12 +162,6 @@ fn a_version_that_failed_is_taken_again() {
     let mut history = History::new(&Key::with(3).forms(), rules(BOTH, 3, 3));
     history.retry(&[2]);
     assert_eq!([0, 1, 2].map(|at| history.task(at).is_some()), [false, true, false]);
-
-    let mut key = Key::with(3);
-    key.pass(rules(BOTH, 0, 3));
-    let mut history = History::new(&key.forms(), rules(ThinSetting::default(), 3, 3));
-    history.retry(&[1]);
-    assert_eq!([0, 1, 2].map(|at| history.task(at).map(|task| task.is_forced)), [None, None, Some(true)]);
 }
 
 // thin 12

@@ -100,3 +100,17 @@ fn a_pass_that_waits_for_a_filling_bucket_says_so() {
     bucket.is_filling = false;
     assert_eq!(progress.status(&bucket).obstacle, None);
 }
+
+#[test]
+fn later_passes_go_on_expanding_until_nothing_is_thin() {
+    let (bucket, mut progress) = turned_on();
+    let passes =
+        [(Goal::Expand, with_delta()), (Goal::Routine, Tally::default()), (Goal::Routine, with_delta())];
+    let forced = passes.map(|(goal, tally)| {
+        progress.begin(goal, &bucket, at(1));
+        let forced = progress.running.as_ref().unwrap().rules(&bucket).forced;
+        progress.advance(None, tally, &bucket, at(2));
+        forced
+    });
+    assert_eq!(forced, [Forced::All, Forced::All, Forced::Stranded]);
+}
