@@ -365,7 +365,9 @@ async fn left_over(
                 || shards.contains(&(*node, blob))
         };
         // An orphan's age counts from the date in its id, which a clock that was ahead may have given it (`docs/clocks.md`).
-        let must_wait = |blob: BlobId| time.is_beyond_the_run(Timestamp::from_millis(blob.data.millis()));
+        let must_wait = |blob: BlobId| {
+            !blobs.contains_key(&blob) && time.is_beyond_the_run(Timestamp::from_millis(blob.data.millis()))
+        };
         if let Some(info) = page.blobs.iter().find(|info| !wanted(info.blob) && !must_wait(info.blob)) {
             return Ok(Some(format!("{node} has {info:?}")));
         }
