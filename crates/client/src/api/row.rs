@@ -95,6 +95,11 @@ impl Call {
         Request::new(if *method == "GET" { Method::GET } else { Method::POST }, format!("{PREFIX}{target}"))
     }
 
+    /// Whether it is a call about the cluster that names a key. A refused name may be the secret itself, and must not be logged.
+    pub fn names_key(self) -> bool {
+        matches!(self, Call::RetireRootKey | Call::ActivateEncryptionKey | Call::RewrapEnvelopes)
+    }
+
     /// Serializes its reply.
     pub fn reply<T: serde::Serialize + 'static>(self, reply: &T) -> Result<String, S3Error> {
         debug_assert_eq!((self.row().reply_type)(), TypeId::of::<T>(), "{self:?} declares another reply");

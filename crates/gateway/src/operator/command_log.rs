@@ -28,8 +28,7 @@ impl CommandLog {
         outcome: Option<Result<(), &ControlError>>,
     ) {
         if let (Some(sink), Some((call, parameters))) = (self.0.get(), change(request)) {
-            // A key that is refused may be a secret, given in place of its name.
-            let is_withheld = call == Call::RetireRootKey && !matches!(outcome, Some(Ok(())));
+            let is_withheld = call.names_key() && !matches!(outcome, Some(Ok(())));
             let (operation, resource) =
                 (call.row().path(), if is_withheld { "" } else { parameters.trim_start() });
             write_command(&**sink, at, source, operation, resource, outcome.map(|it| it.map_err(error_code)));

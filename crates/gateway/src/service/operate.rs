@@ -48,9 +48,7 @@ impl S3Service {
             false => (arrival.sender(Some(&signed)), Document::default()),
         };
         let resource = || audited_resource(area, &arrival.head.method, row, &query);
-        // A key that is refused may be a secret, given in place of its name.
-        let names_key = area == Area::Cluster && query.get("key").or(query.get("from")).is_some();
-        let on_success = if names_key { resource() } else { None };
+        let on_success = row.filter(|row| row.call.names_key()).and_then(|_| resource());
         if on_success.is_none() {
             observer::audited(|notes| notes.resource = resource());
         }
