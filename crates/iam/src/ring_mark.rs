@@ -29,9 +29,9 @@ pub enum RingError {
         "the key {0} is not the one that the cluster knows by this name: copy its line from another gateway or from the backup, or give the new key another name"
     )]
     OtherKey(String),
-    /// No gateway ever had it.
-    #[error("no gateway has a key {0}: add it to the key ring of each, and restart them")]
-    Unknown(String),
+    /// No gateway ever had it. The name is left out, since it may be key material and messages are logged.
+    #[error("no gateway has a key of that name: add it to the key ring of each, and restart them")]
+    Unknown,
     /// These gateways don't have it.
     #[error("the key {} is missing on node {}: add it to the key ring there, and restart the node", .0, .1.join(", "))]
     Lacking(String, Vec<String>),
@@ -77,7 +77,7 @@ impl RingMark {
     /// # Errors
     /// Not every gateway has it.
     pub fn activate(&mut self, name: &str) -> Result<(), RingError> {
-        self.fingerprint(name).ok_or_else(|| RingError::Unknown(name.to_owned()))?;
+        self.fingerprint(name).ok_or(RingError::Unknown)?;
         let lacking = self.lacking(name);
         if !lacking.is_empty() {
             return Err(RingError::Lacking(name.to_owned(), lacking));
@@ -137,7 +137,7 @@ mod tests {
         mark.register("b", &[("x", "1")]).expect("known");
         assert_eq!(mark.active(), Some("x"));
         assert_eq!(mark.activate("y"), Err(RingError::Lacking("y".to_owned(), vec!["b".to_owned()])));
-        assert_eq!(mark.activate("z"), Err(RingError::Unknown("z".to_owned())));
+        assert_eq!(mark.activate("z"), Err(RingError::Unknown));
         mark.set_gateways(["a".to_owned()]);
         mark.register("a", &[("y", "2"), ("x", "1")]).expect("known");
         assert_eq!(mark.active(), Some("x"), "only an operator changes it");

@@ -110,6 +110,28 @@ fn neither_plaintext_nor_keys_reach_the_disk_or_the_log() {
 }
 
 #[test]
+fn the_logs_name_a_key_only_if_the_call_succeeds() {
+    let ring = format!("{}{}", line("old", 1), line("new", 2));
+    let mut server = Server::start_with(with_ring(&ring).args(&["--audit-log", "-", "--access-log"]));
+    let post = |target: &str| send(&server, Request::new("POST", &format!("/_esker/{target}")));
+    for call in [
+        "RetireRootKey?key",
+        "ActivateEncryptionKey?key",
+        "RewrapEnvelopes?from",
+        "Jobs?action=start&kind=rewrap&from",
+    ] {
+        post(&format!("{call}=a-pasted-secret")).expect_status(400);
+    }
+    post("ActivateEncryptionKey?key=new").expect_status(200);
+    post("RewrapEnvelopes?from=old").expect_status(200);
+    server.sigterm_and_wait();
+    let logs = server.logs();
+    assert_eq!(logs.matches(r#""status":400"#).count(), 4, "{logs}");
+    assert!(logs.contains(r#""resource":"key=new""#) && logs.contains(r#""resource":"from=old""#), "{logs}");
+    assert!(!logs.contains("a-pasted-secret"), "{logs}");
+}
+
+#[test]
 fn a_key_is_rotated_and_leaves_the_ring_only_when_nothing_needs_it() {
     let old = line("old", 1);
     let server = Server::start_with(with_ring(&old));
@@ -124,7 +146,7 @@ fn a_key_is_rotated_and_leaves_the_ring_only_when_nothing_needs_it() {
         ok(&server, request);
     }
     let complete = upload(&server, "/two/parts", &[&body]);
-    assert!(admin(&server, &["key", "activate", "new"]).failure().contains("no gateway has a key new"));
+    assert!(admin(&server, &["key", "activate", "new"]).failure().contains("no gateway has a key of"));
 
     let mut server = restart(server, with_ring(&format!("{new}{old}")));
     assert!(key(&server, &["list"]).contains("new unused 0 - old active 3"));

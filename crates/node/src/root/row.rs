@@ -197,11 +197,8 @@ fn retire(pairs: &mut Vec<RootKey>, name: &str, is_alone: bool) -> Result<(), Co
     let named = |pair: &RootKey| pair.id == name || pair.access_key == name;
     let refused = |why: String| Err(ControlError::Refused(why));
     match pairs.iter().filter(|pair| named(pair)).count() {
-        0 => {
-            return refused(format!(
-                "no pair of root keys is called {name:?}: esker admin root-key shows all"
-            ));
-        }
+        // The name may be a secret key, and messages are logged.
+        0 => return refused("no pair of root keys has that name: esker admin root-key shows all".to_owned()),
         1 => {}
         _ => return refused(format!("several pairs have the access key {name:?}: name one by its id")),
     }

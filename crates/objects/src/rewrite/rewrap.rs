@@ -23,7 +23,8 @@ impl Objects {
                 format!("{from} is the active key: activate another one first")
             }
             Some(from) if self.settings.key_ring.as_ref().is_none_or(|ring| !ring.has(from)) => {
-                format!("the key ring of this node has no key {from}")
+                // The name may be key material, and messages are logged.
+                "the key ring of this node has no key of that name".to_owned()
             }
             _ => return Ok(active),
         };
