@@ -271,7 +271,7 @@ fn judge_failure(user: &S3Client, upload: Option<Value>, failure: &Failure) -> R
     }
     user.host.plan.limited.uploads().refused.extend(upload.filter(|_| !failure.is_in_doubt()));
     // A gateway that can't read the identities may not know a new key yet, and a wrong clock may end a session.
-    let is_explained =
-        failure.is_transient() || ["InvalidAccessKeyId", "ExpiredToken"].contains(&&*failure.code);
+    let is_explained = failure.is_transient()
+        || ["InvalidAccessKeyId", "InvalidClientTokenId", "ExpiredToken"].contains(&&*failure.code);
     is_explained.then_some(()).ok_or_else(|| format!("no fault explains {failure}"))
 }
