@@ -5,13 +5,12 @@
 use crate::replica_host::ReplicaHost;
 use crate::unfinished::{BEFORE_RECOVERY, RECOVERING};
 use esker_client::api::Second;
-use esker_cluster::background::{Background, Stray};
+use esker_cluster::background::{Background, Stray, StraySearch};
 use esker_env::{DirEntry, DiskError};
 use esker_metadata::shred_index;
 use esker_rpc::ShredTicket;
 use esker_storage::NodeStore;
 use esker_storage::datadir::{DataDir, REPLACED};
-use esker_types::BlobId;
 use futures::FutureExt;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -41,8 +40,8 @@ pub(crate) enum Progress {
 enum Stage {
     Log,
     Rows,
-    /// The search for strays continues after this blob.
-    Segments(Option<BlobId>),
+    /// The search for strays continues there.
+    Segments(Option<StraySearch>),
     SetAside,
     Done,
 }
@@ -137,9 +136,9 @@ impl Files {
                     }
                     Stage::Segments(None)
                 }
-                Stage::Segments(after) => {
-                    if let Some(stray) = self.shred_segments(ticket, after).await? {
-                        *stage = Stage::Segments(stray.resume_after);
+                Stage::Segments(resume) => {
+                    if let Some(stray) = self.shred_segments(ticket, resume).await? {
+                        *stage = Stage::Segments(Some(stray.resume));
                         return Err(format!(
                             "it has data of an upload that began at {} and is not committed; resume when that has ended, \
                              or after {}",
@@ -168,7 +167,7 @@ impl Files {
     async fn shred_segments(
         &self,
         ticket: ShredTicket,
-        after: Option<BlobId>,
+        resume: Option<StraySearch>,
     ) -> Result<Option<Stray>, String> {
         let Some(storage) = &self.storage else { return Ok(None) };
         let shred = async || storage.upgrade().ok_or(STOPPING)?.shred().await;
@@ -176,7 +175,7 @@ impl Files {
             shred().await?;
         }
         let stray =
-            self.background.find_stray(ticket.began, after).await.map_err(|error| error.to_string())?;
+            self.background.find_stray(ticket.began, resume).await.map_err(|error| error.to_string())?;
         if ticket.is_last {
             shred().await?;
         }

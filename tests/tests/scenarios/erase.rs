@@ -4,17 +4,19 @@ use super::command_line::{Terminal, code};
 use e2e::bucket::{Bucket, State, unique_name};
 use e2e::cluster::{Cluster, Node, Options, PATIENCE};
 use e2e::digest::md5_base64;
-use e2e::http::send;
+use e2e::http::{Response, connect, send, send_unsigned};
 use e2e::markers::Marker;
 use e2e::program::{Finished, add_store, esker_aws, run};
 use e2e::report::note;
 use e2e::request::{Request, path_of};
 use e2e::server::{self, Server, scratch_dir};
 use e2e::serves::Serves;
+use e2e::sigv4::{Signer, UNSIGNED};
 use e2e::small_disk::SmallDisk;
 use e2e::undo::send_all;
 use e2e::wait::eventually;
 use serde_json::{Value, json};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -342,6 +344,66 @@ async fn a_store_whose_time_is_hours_ahead_erases() {
     scene.erase(&server).success();
     assert!(server.logs().contains("ahead of the clock"));
     scene.assert_is_gone_from(&[server.data_dir()]);
+}
+
+#[test]
+#[ignore = "only with --long: it waits for garbage twice"]
+fn an_abandoned_upload_with_a_future_date_is_erased() {
+    // Less would pass for downtime, and the store's time would stay ahead.
+    let ahead = time::Duration::hours(22);
+    let mut cluster = Cluster::start(Options::nodes(3).erasure("2+1"));
+    let restart = |cluster: &mut Cluster, offset: time::Duration| {
+        (0..3).for_each(|at| cluster.node_mut(at).kill9());
+        for at in 0..3 {
+            cluster.node_mut(at).set_clock_offset(offset.whole_seconds());
+            cluster.node_mut(at).start();
+        }
+        cluster.await_ready();
+    };
+    cluster.await_erasure(0, "the code", |status| status["code"] == "2+1");
+    send(cluster.node(0), Request::new("PUT", "/bucket")).expect_status(200);
+    put(cluster.node(0), "bucket", "secret", b"first".to_vec());
+    restart(&mut cluster, ahead);
+
+    let (gateway, markers) = (cluster.node(0), [Marker::new(1), Marker::new(2)]);
+    let dirs = Vec::from_iter(cluster.nodes().iter().map(|node| node.data_dir().to_owned()));
+    let request = Request::new("PUT", "/bucket/secret").header("content-length", &(1_u64 << 32).to_string());
+    let signer = Signer { time: time::OffsetDateTime::now_utc() + ahead, ..Signer::root(gateway) };
+    let ask = |request| send_unsigned(gateway, &signer.sign(request));
+    let await_writes = |ask: &dyn Fn(Request) -> Response| {
+        let put = || ask(Request::new("PUT", "/bucket/other")).status;
+        let taken = eventually("the store takes writes", PATIENCE, || {
+            (put() == 200).then_some(()).ok_or(String::new())
+        });
+        taken.unwrap_or_else(|why| panic!("{why}"));
+    };
+    await_writes(&ask);
+    let mut stream = connect(gateway.s3());
+    stream
+        .write_all(&signer.sign(request.header("x-amz-content-sha256", UNSIGNED)).head())
+        .expect("it reads");
+    let mut send_until_stored = |marker: &Marker| {
+        let stored = eventually("a further blob is stored", PATIENCE, || {
+            stream.write_all(&marker.body(8 << 20)).expect("it reads");
+            if marker.holders(&dirs).is_empty() { Err("not yet".to_owned()) } else { Ok(()) }
+        });
+        stored.unwrap_or_else(|why| panic!("{why}"));
+    };
+    // The index knows the first stripes as staged data, and nothing of the last one's shards.
+    send_until_stored(&markers[0]);
+    let staged = eventually("stripes are staged", PATIENCE, || {
+        let status = ask(Request::new("GET", "/_esker/Erasure?action=status")).text();
+        if parsed(&status)["codes"][0]["bytes"].as_u64() > Some(0) { Ok(()) } else { Err(status) }
+    });
+    staged.unwrap_or_else(|why| panic!("{why}"));
+    send_until_stored(&markers[1]);
+    restart(&mut cluster, time::Duration::ZERO);
+
+    await_writes(&|request| send(cluster.node(0), request));
+    esker(cluster.node(0), "erase bucket/secret --yes").success();
+    for marker in markers {
+        assert_eq!(marker.holders(&dirs), [] as [PathBuf; 0]);
+    }
 }
 
 /// Adds a user with these statements, and returns what runs a command as that user.

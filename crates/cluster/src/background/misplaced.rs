@@ -126,7 +126,7 @@ impl TaskContext {
                     Some((view, state)) if !state.moves() => {
                         let (replicated, unheld) = self.ensure_replicated(view, state, &blobs).await?;
                         // Those that are too young for this are left to the orphan sweep.
-                        self.delete_orphans_among(&unheld).await?;
+                        self.delete_orphans_among(&unheld, self.proposer.now()).await?;
                         let is_done = replicated.len() + unheld.len() == blobs.len();
                         surplus.push((placement_tasks::fence_of(state), replicated));
                         is_done

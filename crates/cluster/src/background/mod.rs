@@ -38,7 +38,7 @@ pub use deletions::settle_deletions;
 pub use liveness::{Liveness, NodeLiveness, under_replicated_groups, unwritable_groups};
 pub use settings::BackgroundSettings;
 pub use status::BackgroundStatus;
-pub use strays::Stray;
+pub use strays::{Stray, StraySearch, future_millis};
 pub use unreadable::report_unreadable;
 
 use crate::damage::Damage;
@@ -211,18 +211,18 @@ impl Background {
         self.owns_gauges.send_replace(owns);
     }
 
-    /// The first data on this node, after the blob `after`, that no row holds although its upload began before a time. Carries
-    /// out deferred deletions first, and deletes the orphans that it meets.
+    /// The first data on this node that no row holds, although its upload began before a time or it is a shard from before the
+    /// search. Carries out deferred deletions first, and deletes the orphans that it meets.
     ///
     /// # Errors
     /// The index or the store failed, or the node has no store or is stopping.
     pub async fn find_stray(
         &self,
         before: esker_types::Timestamp,
-        after: Option<esker_types::BlobId>,
+        resume: Option<StraySearch>,
     ) -> Result<Option<Stray>, crate::Interrupted> {
         let stopped = || esker_rpc::StorageError::Unavailable("it is stopping".to_owned());
-        self.context.upgrade().ok_or_else(stopped)?.find_stray(before, after).await
+        self.context.upgrade().ok_or_else(stopped)?.find_stray(before, resume).await
     }
 
     /// Waits until all tasks have stopped.

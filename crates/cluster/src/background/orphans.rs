@@ -29,7 +29,7 @@ pub(super) async fn run(context: &TaskContext) {
     loop {
         from_millis =
             context.local.take_oldest_arrival().map_or(from_millis, |oldest| oldest.min(from_millis));
-        match context.delete_orphans(from_millis).await {
+        match context.delete_orphans(from_millis, || context.proposer.now()).await {
             Ok(judged_at) => {
                 let too_young = judged_at.millis().saturating_sub(context.orphan_age_ms());
                 round = (round + 1) % ROUNDS_PER_FULL_SWEEP;
@@ -51,16 +51,21 @@ impl TaskContext {
 
     /// Goes through this node's blobs whose names have this time or a later one. Returns the earliest time by which it judged
     /// their age: the time can step back, since a starting node goes by its own clock until it hears a leader.
-    async fn delete_orphans(&self, from_millis: u64) -> Result<Timestamp, Interrupted> {
-        let mut judged_at = self.proposer.now();
+    pub(super) async fn delete_orphans(
+        &self,
+        from_millis: u64,
+        now: impl Fn() -> Timestamp,
+    ) -> Result<Timestamp, Interrupted> {
+        let mut judged_at = now();
         // Otherwise each would be condemned, which leaves a row for good.
         self.settle_own_deletions().await?;
         let earlier = |millis| BlobId { data: DataId::new(millis, GroupId::DIRECTORY, 0), chunk: 0 };
         let mut after = from_millis.checked_sub(1).map(earlier);
         loop {
             let page = self.local.list(None, after, BLOBS_PER_PAGE).await?;
-            judged_at = judged_at.min(self.proposer.now());
-            self.delete_orphans_among(&page.blobs).await?;
+            let now = now();
+            judged_at = judged_at.min(now);
+            self.delete_orphans_among(&page.blobs, now).await?;
             match page.next {
                 Some(next) => after = Some(next),
                 None => return Ok(judged_at),
@@ -68,11 +73,14 @@ impl TaskContext {
         }
     }
 
-    /// Deletes those of these blobs that are old enough, and that their groups condemn.
-    pub(super) async fn delete_orphans_among(&self, blobs: &[BlobInfo]) -> Result<(), Interrupted> {
+    /// Deletes those of these blobs that are old enough at `now`, and that their groups condemn.
+    pub(super) async fn delete_orphans_among(
+        &self,
+        blobs: &[BlobInfo],
+        now: Timestamp,
+    ) -> Result<(), Interrupted> {
         for blobs in blobs.chunks(BLOBS_PER_PAGE) {
             let stored: Vec<StoredData> = blobs.iter().map(stored_data).collect();
-            let now = self.proposer.now();
             for (group, data) in candidates(&stored, now, self.orphan_age_ms(), CommandBody::DATA_IDS_MAX) {
                 // Only its own group can say that data is an orphan.
                 if self.views.latest().is_some_and(|view| view.raft_groups().is_open(group)) {

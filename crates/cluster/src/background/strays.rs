@@ -2,12 +2,17 @@
 //!
 //! The collector deletes only where data belongs, so a misplaced or late copy outlives it. Such a copy looks exactly like an upload
 //! that is still running, or whose gateway has crashed: no row holds any of them. So they are waited for, until they are committed
-//! or old enough for the orphan sweep.
+//! or old enough for the orphan sweep. A copy that a wrong clock has dated in the future may never get that old, and is deleted at once.
 
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use esker_index::command::CommandBody;
 use esker_types::{BlobId, Timestamp};
+
+/// From this time on, in milliseconds, only a wrong clock can have dated data. The margin spares the uploads that are under way.
+pub fn future_millis(now: Timestamp) -> u64 {
+    now.plus_millis(60_000).millis()
+}
 
 /// Data that no row holds, and that is too young to be deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,38 +22,51 @@ pub struct Stray {
     /// When it counts as abandoned.
     pub expires: Timestamp,
     /// Where the search continues.
-    pub resume_after: Option<BlobId>,
+    pub resume: StraySearch,
+}
+
+/// A search that has met a stray.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StraySearch {
+    /// Workers code and repair garbage until it is collected, so any shard from before the search may have its bytes.
+    began: Timestamp,
+    after: Option<BlobId>,
 }
 
 impl TaskContext {
-    /// Searches the blobs after `after` whose uploads began before a time, and deletes the orphans among them.
+    /// Searches the uploads that began before a time and the shards that are older than the search, and deletes the orphans among them.
     pub(super) async fn find_stray(
         &self,
         before: Timestamp,
-        mut after: Option<BlobId>,
+        resume: Option<StraySearch>,
     ) -> Result<Option<Stray>, Interrupted> {
         self.views.refresh().await?;
         self.settle_own_deletions().await?;
+        let now = self.proposer.now();
+        // Their dates don't tell whether they were written before the erasure.
+        self.delete_orphans(future_millis(now), || Timestamp(u64::MAX)).await?;
+        let mut search = resume.unwrap_or(StraySearch { began: now.max(before), after: None });
         loop {
-            let mut page = self.local.list(None, after, CommandBody::DATA_IDS_MAX).await?;
+            let mut page = self.local.list(None, search.after, CommandBody::DATA_IDS_MAX).await?;
             let listed = page.blobs.len();
             // Names begin with their time.
-            page.blobs.retain(|info| info.blob.data.millis() <= before.millis());
+            page.blobs.retain(|info| info.blob.data.millis() <= search.began.millis());
             let next = page.next.filter(|_| page.blobs.len() == listed);
+            page.blobs.retain(|info| info.blob.data.is_shard() || info.blob.data.millis() <= before.millis());
             let unheld = self.find_unheld(page.blobs.iter().map(|info| info.blob.data).collect()).await?;
             page.blobs.retain(|info| unheld.contains(&info.blob.data));
             if !page.blobs.is_empty() {
-                self.delete_orphans_among(&page.blobs).await?;
+                self.delete_orphans_among(&page.blobs, self.proposer.now()).await?;
                 // Not `stat`, which leaves out damaged blobs.
-                let left = self.local.list(None, after, listed).await?.blobs;
+                let left = self.local.list(None, search.after, listed).await?.blobs;
                 if let Some(info) = left.iter().rfind(|info| unheld.contains(&info.blob.data)) {
                     let began = Timestamp::from_millis(info.blob.data.millis());
                     let expires = began.plus_millis(self.orphan_age_ms());
-                    return Ok(Some(Stray { began, expires, resume_after: after }));
+                    return Ok(Some(Stray { began, expires, resume: search }));
                 }
             }
             match next {
-                Some(next) => after = Some(next),
+                Some(next) => search.after = Some(next),
                 None => return Ok(None),
             }
         }

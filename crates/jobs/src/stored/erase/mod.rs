@@ -269,6 +269,7 @@ impl Erasing<'_> {
                 if !pass.had_holders && !pass.is_last {
                     pass.had_holders = Release::is_needed(objects, self.selection.route.group).await?;
                 }
+                traces::discard_future_uploads(objects).await?;
                 let had_any = traces::collect_garbage(objects).await?;
                 // Until now, a backup has saved small objects with their garbage.
                 if !pass.is_last {
@@ -281,6 +282,10 @@ impl Erasing<'_> {
                 let control = self.jobs.control.as_deref().ok_or(ErrorCode::ServiceUnavailable)?;
                 let (job, began) = (self.job.record.id.0, Timestamp(began_micros));
                 traces::shred_files(control, ShredTicket { job, began, is_last }).await?;
+                if !is_last {
+                    // The clock may have been corrected meanwhile, and the job would wait for their dates.
+                    traces::discard_future_uploads(objects).await?;
+                }
                 traces::await_staged(objects, began).await?;
                 if is_last {
                     return Ok(Some(Stage::Verdict(pass)));

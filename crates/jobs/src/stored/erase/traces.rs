@@ -6,12 +6,14 @@
 use crate::garbage::Garbage;
 use esker_client::api::Second;
 use esker_client::api::erase::PendingNode;
-use esker_index::command::Command;
+use esker_cluster::background::future_millis;
+use esker_index::command::{Command, CommandBody, DiscardStaged};
 use esker_index::query::{GetGarbageSpan, ListStaged};
 use esker_objects::Objects;
+use esker_objects::refusal::s3_error;
 use esker_rpc::{AdminApi, AdminRequest, ShredTicket};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::Timestamp;
+use esker_types::{DataId, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -76,6 +78,22 @@ pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> 
         }
     }
     Ok(!due.is_empty())
+}
+
+/// Turns staged data that a wrong clock has dated in the future into garbage. Its upload may have begun at any time.
+pub(super) async fn discard_future_uploads(objects: &Objects) -> Result<(), S3Error> {
+    for group in objects.metadata.groups().await?.open() {
+        let (before, limit) = (Timestamp(u64::MAX), CommandBody::STAGED_MAX);
+        let mut after = Some(DataId::new(future_millis(objects.now()), group, 0));
+        loop {
+            let data = objects.metadata.ask(group, ListStaged { before, after, limit }).await?;
+            let Some(last) = data.last() else { break };
+            after = Some(*last);
+            let discard = DiscardStaged { data, before };
+            objects.metadata.propose(group, discard.into(), None).await.map_err(s3_error)?;
+        }
+    }
+    Ok(())
 }
 
 /// Waits for the uploads that began before a time and are coded on arrival. Rows hold their shards, so no node takes them for strays.
