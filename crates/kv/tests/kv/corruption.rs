@@ -7,6 +7,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use esker_kv::{Batch, Commits, Durability, Engine, EngineKind, KvError, Options, Salvage, recorded_damage};
@@ -58,12 +59,14 @@ fn store() -> (TempDir, Rows) {
     fs::write(dir.path().join("1.jnl"), b"").expect("a journal");
     let engine = open(dir.path()).expect("a store");
     engine.compact(&engine.open_keyspace("other").expect("a keyspace")).expect("a compaction");
-    while tables(dir.path()).len() < 2 {
-        std::thread::yield_now();
+    // fjall deletes it once the recovered rows are flushed. Closing would cancel a flush that has not begun.
+    let begun = Instant::now();
+    while dir.path().join("0.jnl").exists() {
+        assert!(begun.elapsed() < Duration::from_secs(120), "the first journal stays");
+        std::thread::park_timeout(Duration::from_millis(1));
     }
     write(&*engine, &mut rows, 37, 2);
     drop(engine);
-    let _ = fs::remove_file(dir.path().join("0.jnl"));
     assert_eq!(read(&*open(dir.path()).expect("a store")).expect("all rows"), rows);
     (dir, rows)
 }
