@@ -11,7 +11,7 @@ use esker_index::command::{CommandBody, SetErasure};
 use esker_index::query::{ErasureStatus, GetErasureStatus, ListStaged, ListStripes};
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::AdminRequest;
-use esker_types::{BlobId, ErasureMode, GroupId, NodeId, NodeState, Timestamp};
+use esker_types::{BlobId, ErasureMode, GroupId, NodeId, NodeRole, NodeState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -163,8 +163,10 @@ fn shards_by_node(statuses: &[ErasureStatus]) -> BTreeMap<NodeId, u64> {
     counts
 }
 
+/// The nodes that can take shards, which those of index disks can't.
 fn active(view: &ClusterView) -> usize {
-    view.nodes().iter().filter(|(_, record)| record.state == NodeState::Active).count()
+    let records = view.nodes().iter().map(|(_, record)| record);
+    records.filter(|it| it.state == NodeState::Active && it.info.roles.has(NodeRole::Storage)).count()
 }
 
 /// Staged data, if there is any.
