@@ -76,6 +76,7 @@ impl Visit {
         let with_list: Vec<Need> = needs.iter().copied().chain(list).collect();
         // A copy's target and its source are decided one after the other, so they may meet different states.
         let of_source: Vec<Need> = [needs[0]].into_iter().chain(list).collect();
+        let may_begin = needs.iter().all(|need| ever.can_allow(&[*need]));
         let wrong = |what: &str| Err(format!("a request {what}: {self:?} at {now:?}, in {ever:?}"));
         let Some(failure) = failure else {
             return match at_end.can_allow(needs) {
@@ -94,10 +95,8 @@ impl Visit {
             ("NoSuchBucket", Route::Snapshot) | ("InvalidArgument" | "InvalidRequest", Route::View) => {
                 (true, "view missing")
             }
-            ("InvalidObjectState", Route::View) => (ever.can_allow(needs), "view missing"),
-            ("NoSuchKey" | "NoSuchVersion", _) => {
-                (ever.can_allow(needs) && ever.can_allow(&of_source), "absence told")
-            }
+            ("InvalidObjectState", Route::View) => (may_begin, "view missing"),
+            ("NoSuchKey" | "NoSuchVersion", _) => (may_begin && ever.can_allow(&of_source), "absence told"),
             ("NoSuchBucket", _) => (ever.buckets.iter().any(Option::is_none), "bucket missing"),
             ("InvalidAccessKeyId", _) => (ever.callers.iter().any(Option::is_none), "removed user refused"),
             ("AccessDenied", _) => {
