@@ -30,8 +30,9 @@ const FORM_LIMIT: Duration = Duration::from_secs(60);
 /// Clients go on for so long after the last fault, and have so long to end.
 const CALM: Duration = Duration::from_secs(3);
 const END_LIMIT: Duration = Duration::from_secs(90);
-/// Erasing waits twice for garbage to become a minute old, and for orphans.
-const ERASE_LIMIT: Duration = Duration::from_secs(240);
+/// Each pass of erasing waits for garbage to become a minute old, and for orphans. A fork whose job never started keeps its name
+/// for two minutes, and after a clock jump the store's time may run at half speed.
+const SLOW_JOB_LIMIT: Duration = Duration::from_secs(240);
 /// A silent node's shards are rebuilt, and the node is given up, within this time.
 const LOST_LIMIT: Duration = Duration::from_secs(150);
 /// So often an operator looks for nodes that were given up.
@@ -146,7 +147,8 @@ impl Run {
         if random.chance(2, 3) && trouble.can_spare_a_disk(&self.cluster) {
             self.replace_node(random)?;
         }
-        let limit = if self.cluster.scale.features.erasing { END_LIMIT + ERASE_LIMIT } else { END_LIMIT };
+        let has_slow_job = self.cluster.scale.features.erasing || self.cluster.scale.features.snapshots;
+        let limit = if has_slow_job { END_LIMIT + SLOW_JOB_LIMIT } else { END_LIMIT };
         self.until(limit, "all clients and jobs have ended", Cluster::is_done)
             .map_err(|error| format!("{error}; left are {}", self.cluster.unfinished()))?;
         self.until(LOST_LIMIT, "every machine has a node that takes part", Cluster::is_complete)?;
