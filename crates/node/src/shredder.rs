@@ -140,8 +140,8 @@ impl Files {
                     if let Some(stray) = self.shred_segments(ticket, resume).await? {
                         *stage = Stage::Segments(Some(stray.resume));
                         return Err(format!(
-                            "it has data of an upload that began at {} and is not committed; resume when that has ended, \
-                             or after {}",
+                            "it has uncommitted data of an upload, a repair or erasure coding that began at {}; resume when \
+                             that has ended, or after {}",
                             Second(stray.began),
                             Second(stray.expires.plus_millis(1000))
                         ));

@@ -69,9 +69,9 @@ pub enum AdminRequest {
 pub struct ShredTicket {
     /// The job's number.
     pub job: u32,
-    /// When it had removed the versions. Uploads that began later don't concern it.
+    /// Uploads with a later date don't concern this pass.
     pub began: Timestamp,
-    /// The first of its two passes waits for earlier uploads to end, so that the last finds all their data deleted.
+    /// The earlier passes wait for uploads and workers to end, so that the last finds all their data deleted.
     pub is_last: bool,
 }
 

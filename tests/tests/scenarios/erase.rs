@@ -346,6 +346,43 @@ async fn a_store_whose_time_is_hours_ahead_erases() {
     scene.assert_is_gone_from(&[server.data_dir()]);
 }
 
+/// The job can't tell it from an earlier upload with a false date.
+#[test]
+#[ignore = "only with --long: it waits for the job to give up"]
+fn an_upload_that_begins_during_the_first_pass_is_waited_for_and_its_garbage_is_erased() {
+    let (server, marker, version) = (Server::start(), Marker::new(1), Marker::new(2));
+    let dirs = [server.data_dir()];
+    send(&server, Request::new("PUT", "/bucket")).expect_status(200);
+    put(&server, "bucket", "secret", version.body(LENGTHS[1]));
+    let id = esker(&server, "erase bucket/secret --yes --detach").success();
+    let is_removed = || send(&server, Request::new("HEAD", "/bucket/secret")).status == 404;
+    eventually("the key is removed", PATIENCE, || is_removed().then_some(()).ok_or(String::new()))
+        .unwrap_or_else(|why| panic!("{why}"));
+    // sleep: nothing shows that the first pass has taken its date, and it then waits a minute for the garbage
+    std::thread::sleep(Duration::from_secs(10));
+
+    let request = Request::new("PUT", "/bucket/secret").header("content-length", &(1_u64 << 32).to_string());
+    let mut stream = connect(server.s3());
+    let head = Signer::root(&server).sign(request.header("x-amz-content-sha256", UNSIGNED)).head();
+    stream.write_all(&head).expect("it reads");
+    let stored = eventually("a blob is stored", PATIENCE, || {
+        stream.write_all(&marker.body(8 << 20)).expect("it reads");
+        if marker.holders(&dirs).is_empty() { Err("not yet".to_owned()) } else { Ok(()) }
+    });
+    stored.unwrap_or_else(|why| panic!("{why}"));
+    let halted = eventually("the job halts", 4 * PATIENCE, || {
+        stream.write_all(b"x").expect("it reads");
+        let job = parsed(&esker(&server, &format!("job show {} --json", id.trim())).success());
+        if job["state"] == "running" { Err(job.to_string()) } else { Ok(job.to_string()) }
+    });
+    let job = halted.unwrap_or_else(|why| panic!("{why}"));
+    assert!(job.contains("uncommitted data of an upload"), "{job}");
+
+    drop(stream);
+    resume(&server, &id).success();
+    assert_eq!([marker, version].map(|it| it.holders(&dirs)).concat(), [] as [PathBuf; 0]);
+}
+
 #[test]
 #[ignore = "only with --long: it waits for garbage twice"]
 fn an_abandoned_upload_with_a_future_date_is_erased() {

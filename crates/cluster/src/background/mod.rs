@@ -38,7 +38,7 @@ pub use deletions::settle_deletions;
 pub use liveness::{Liveness, NodeLiveness, under_replicated_groups, unwritable_groups};
 pub use settings::BackgroundSettings;
 pub use status::BackgroundStatus;
-pub use strays::{Stray, StraySearch, future_millis};
+pub use strays::{Stray, StraySearch, false_dates_from, is_overdue};
 pub use unreadable::report_unreadable;
 
 use crate::damage::Damage;
@@ -63,7 +63,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use worker::WorkerService;
+use worker::{RunningChanges, WorkerService};
 use yielding::Yielding;
 
 /// What the background work needs.
@@ -138,6 +138,7 @@ impl Background {
                 coding_limit: RateLimit::new(settings.move_bytes_per_second.get()),
                 yielding: Yielding::new(load),
                 stripe_memory: Semaphore::new(worker::MEMORY_BYTES),
+                running_changes: RunningChanges::default(),
                 coding_bookmark: Bookmark::default(),
                 surplus_bookmark: Bookmark::default(),
                 report: Report::default(),
@@ -211,8 +212,8 @@ impl Background {
         self.owns_gauges.send_replace(owns);
     }
 
-    /// The first data on this node that no row holds, although its upload began before a time or it is a shard from before the
-    /// search. Carries out deferred deletions first, and deletes the orphans that it meets.
+    /// Waits for the worker's running changes, and for this node's uncommitted data: uploads that began before a time, and shards from
+    /// before the search. Returns a stray if some of it is overdue. Carries out deferred deletions, and deletes the orphans that it meets.
     ///
     /// # Errors
     /// The index or the store failed, or the node has no store or is stopping.

@@ -8,16 +8,26 @@ use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use esker_index::command::CommandBody;
 use esker_types::{BlobId, Timestamp};
+use std::time::Duration;
 
-/// From this time on, in milliseconds, only a wrong clock can have dated data. The margin spares the uploads that are under way.
-pub fn future_millis(now: Timestamp) -> u64 {
-    now.plus_millis(60_000).millis()
+/// Most uploads end within this time, and the nodes' clocks differ by less.
+const MARGIN_MILLIS: u64 = 60_000;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// From this time on, only a wrong clock can have dated data.
+pub fn false_dates_from(now: Timestamp) -> Timestamp {
+    now.plus_millis(MARGIN_MILLIS)
+}
+
+/// Whether uncommitted data with this date, in milliseconds, is worth a report. Younger data is waited for in silence.
+pub fn is_overdue(millis: u64, now: Timestamp) -> bool {
+    millis.saturating_add(MARGIN_MILLIS) <= now.millis()
 }
 
 /// Data that no row holds, and that is too young to be deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stray {
-    /// When its upload began.
+    /// When its upload began, or a worker wrote it.
     pub began: Timestamp,
     /// When it counts as abandoned.
     pub expires: Timestamp,
@@ -34,18 +44,43 @@ pub struct StraySearch {
 }
 
 impl TaskContext {
-    /// Searches the uploads that began before a time and the shards that are older than the search, and deletes the orphans among them.
+    /// Waits for the uploads that began before a time and the shards that are older than the search, until one is overdue.
     pub(super) async fn find_stray(
         &self,
         before: Timestamp,
-        resume: Option<StraySearch>,
+        mut resume: Option<StraySearch>,
     ) -> Result<Option<Stray>, Interrupted> {
-        self.views.refresh().await?;
-        self.settle_own_deletions().await?;
-        let now = self.proposer.now();
-        // Their dates don't tell whether they were written before the erasure.
-        self.delete_orphans(future_millis(now), || Timestamp(u64::MAX)).await?;
-        let mut search = resume.unwrap_or(StraySearch { began: now.max(before), after: None });
+        loop {
+            self.views.refresh().await?;
+            let future = false_dates_from(self.proposer.now());
+            // Their dates don't tell whether they were written before the erasure.
+            self.delete_orphans(future.millis(), || Timestamp(u64::MAX)).await?;
+            let mut search = match resume {
+                Some(search) => search,
+                None => {
+                    // The worker may still hold the bytes of deleted data, or have shards of it that are about to become garbage.
+                    self.running_changes.wait().await;
+                    StraySearch { began: self.proposer.now().max(before), after: None }
+                }
+            };
+            // If the clock was set back, new uploads would keep the search from ending.
+            search.began = search.began.min(false_dates_from(self.proposer.now()));
+            match self.search_strays(before, search).await? {
+                Some(stray) if !is_overdue(stray.began.millis(), self.proposer.now()) => {
+                    resume = Some(stray.resume);
+                }
+                found => return Ok(found),
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Returns the youngest stray of the first page that has one, and deletes the orphans on its way.
+    async fn search_strays(
+        &self,
+        before: Timestamp,
+        mut search: StraySearch,
+    ) -> Result<Option<Stray>, Interrupted> {
         loop {
             let mut page = self.local.list(None, search.after, CommandBody::DATA_IDS_MAX).await?;
             let listed = page.blobs.len();

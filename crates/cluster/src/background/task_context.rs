@@ -5,6 +5,7 @@ use super::liveness::Liveness;
 use super::passes::Bookmark;
 use super::report::Report;
 use super::settings::BackgroundSettings;
+use super::worker::RunningChanges;
 use super::yielding::Yielding;
 use crate::nodes::StorageNodes;
 use crate::stripe::StripeRows;
@@ -46,6 +47,7 @@ pub(super) struct TaskContext {
     pub(super) yielding: Yielding,
     /// Bytes for the stripe worker's buffers.
     pub(super) stripe_memory: Semaphore,
+    pub(super) running_changes: RunningChanges,
     pub(super) coding_bookmark: Bookmark,
     pub(super) surplus_bookmark: Bookmark,
     pub(super) report: Report,

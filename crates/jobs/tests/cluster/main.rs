@@ -6,6 +6,7 @@ mod bases;
 mod cleaning;
 mod coded_uploads;
 mod coding;
+mod erasing;
 mod gone;
 mod late_puts;
 mod losses;

@@ -12,6 +12,7 @@ use esker_rpc::BlobDigest;
 use esker_types::{DataId, Timestamp};
 use futures::future::{join_all, try_join_all};
 use std::time::Duration;
+use tokio_util::sync::DropGuard;
 
 /// How long reading back and committing may take together.
 const LIFETIME_MILLIS: u64 = 30_000;
@@ -25,6 +26,8 @@ pub(super) struct Written {
     pub(super) shards: Vec<(ShardRef, BlobDigest)>,
     /// How many of them count as repairs.
     pub(super) rebuilt: u64,
+    /// Keeps it among the running changes until its commit has ended.
+    pub(super) _running: DropGuard,
 }
 
 impl TaskContext {

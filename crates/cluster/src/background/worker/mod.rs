@@ -5,9 +5,11 @@
 //! the index alone, so workers may race, stall or stop at any point.
 
 mod commit;
+mod running;
 mod service;
 mod source;
 
+pub(super) use running::RunningChanges;
 pub(super) use service::WorkerService;
 
 use super::targets::Targets;
@@ -29,6 +31,7 @@ use source::Shards;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use tokio::sync::mpsc;
+use tokio_util::sync::DropGuard;
 
 /// The memory for all changes of one node. A change that needs more runs alone.
 pub(super) const MEMORY_BYTES: usize = 64 << 20;
@@ -219,14 +222,16 @@ impl TaskContext {
         change.validate()?;
         // Before memory is taken, so that coding at a low rate does not hold up repairs.
         let step = self.wait_for_turn(change).await?;
+        let running = self.running_changes.enter();
         self.check_row(change).await?;
+        self.check_held(change).await?;
         let _memory =
             self.stripe_memory.acquire_many(change.memory()).await.expect("the pool is never closed");
         // The rest after a step would multiply a disk's delay.
         let is_exempt = step.is_some() || self.is_urgent(change);
         let priority = if is_exempt { Priority::Exempt } else { Priority::Background };
         match priority.scope(self.shards_for(view, change)).await {
-            Ok(shards) => priority.scope(self.write_shards(view, change, &shards)).await,
+            Ok(shards) => priority.scope(self.write_shards(view, change, &shards, running)).await,
             // Shards and replicas also go because somebody else has changed the stripe.
             Err(failure) => self.check_row(change).await.and(Err(failure)),
         }
@@ -243,6 +248,16 @@ impl TaskContext {
 
     async fn check_row(&self, change: &Change) -> Result<(), Failure> {
         if self.rows.row(change.info.blob).await? == change.seen { Ok(()) } else { Err(Failure::Superseded) }
+    }
+
+    /// Reclaimed data has no row either, and its replicas can outlast it. An erasure may already have waited for this worker.
+    async fn check_held(&self, change: &Change) -> Result<(), Failure> {
+        let data = BTreeSet::from([change.info.blob.data]);
+        if change.seen.is_some() || self.find_unheld(data).await?.is_empty() {
+            Ok(())
+        } else {
+            Err(Failure::Superseded)
+        }
     }
 
     /// Returns a step if the change has to run alone, for the sake of clients.
@@ -287,6 +302,7 @@ impl TaskContext {
         view: &ClusterView,
         change: &Change,
         shards: &Shards,
+        running: DropGuard,
     ) -> Result<Written, Failure> {
         let blob = change.info.blob;
         // Nodes that are likely to refuse go first, so that such attempts leave no garbage on the others.
@@ -339,6 +355,7 @@ impl TaskContext {
             change: StripeChange { blob, seen: change.seen.clone(), new },
             rebuilt: added.iter().filter(|(number, _)| is_rebuilt(*number)).count() as u64,
             shards: added.into_iter().map(|(number, shard)| (shard, shards.bytes[&number].digest)).collect(),
+            _running: running,
         })
     }
 

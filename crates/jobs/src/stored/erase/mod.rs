@@ -14,6 +14,7 @@ use crate::request::{Steer, authorize_prefix, bucket_name, required};
 use crate::thin::Release;
 use esker_access::Action;
 use esker_client::api::erase::{ErasePlan, Holder, HolderKind};
+use esker_cluster::background::false_dates_from;
 use esker_index::command::{ChangeSnapshots, SnapshotChange, StepEnd};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{self, PlanErase, VersionEntry};
@@ -33,6 +34,8 @@ use std::time::Duration;
 /// A mirror that follows passes a removal within seconds.
 const MIRROR_PAUSE: Duration = Duration::from_secs(1);
 const MIRROR_ATTEMPTS: u32 = 30;
+/// How far a node's time may be ahead of the job's.
+const SKEW_MILLIS: u64 = 10_000;
 
 /// The parameter that says how many backups had begun before the job.
 const BACKUPS: &str = "_backups";
@@ -60,24 +63,34 @@ enum Stage {
     /// Collecting coded data makes its shards garbage of their own.
     Shards(Pass),
     Files(Pass),
-    /// Deltas that stay, or that other keys share, keep the bytes of their removed bases. It comes between the two passes: another
+    /// Deltas that stay, or that other keys share, keep the bytes of their removed bases. It follows the first pass: another
     /// bucket's trouble then can't hold up the first, and a base whose version goes later counts as a holder that has gone meanwhile.
     Bases(Pass, Release),
     Verdict(Pass),
 }
 
-/// Uploads of the key that were under way leave garbage when they are refused. So the first pass waits for them to end, which can
-/// take a day, having cleaned all else.
+/// There are three passes. Uploads of the key that were under way leave garbage when they are refused, so the first waits for them
+/// to end, which can take a day, having cleaned all else. The second collects the rest of the key's data, and waits for later uploads and for
+/// the workers that have read some of it. The last removes what those left.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Pass {
+    /// The latest date of the uploads that it waits for.
     began_micros: u64,
+    #[serde(default)]
+    is_second: bool,
     is_last: bool,
     /// Whether anything outlasted the removals. A backup can save that until it goes, however late.
     #[serde(default = "assume_holders")]
     had_holders: bool,
     met_backup: bool,
-    /// How many versions and uploads were left before the last pass. The bytes of one that has gone since may have escaped.
+    /// How many versions and uploads were left after the first pass. The bytes of one that has gone since may have escaped.
     left: u64,
+}
+
+impl Pass {
+    fn is_first(self) -> bool {
+        !self.is_second && !self.is_last
+    }
 }
 
 /// A pass that did not record this may have had some.
@@ -266,13 +279,17 @@ impl Erasing<'_> {
             }
             Stage::Garbage(mut pass) => {
                 // A deleted base outlasts this pass, so a later backup can save it.
-                if !pass.had_holders && !pass.is_last {
+                if !pass.had_holders && pass.is_first() {
                     pass.had_holders = Release::is_needed(objects, self.selection.route.group).await?;
                 }
                 traces::discard_future_uploads(objects).await?;
+                if pass.is_second {
+                    // Workers repair staged stripes, so those must be dropped before the nodes wait for their workers.
+                    traces::await_staged(objects, Timestamp(pass.began_micros)).await?;
+                }
                 let had_any = traces::collect_garbage(objects).await?;
                 // Until now, a backup has saved small objects with their garbage.
-                if !pass.is_last {
+                if pass.is_first() {
                     pass.met_backup = self.has_met_backup().await?;
                 }
                 if had_any && pass.is_last { Stage::Shards(pass) } else { Stage::Files(pass) }
@@ -290,8 +307,14 @@ impl Erasing<'_> {
                 if is_last {
                     return Ok(Some(Stage::Verdict(pass)));
                 }
+                if pass.is_second {
+                    return Ok(Some(Stage::Garbage(Pass { is_second: false, is_last: true, ..pass })));
+                }
                 let left = count_left(&self.report(|_| false).await?);
-                Stage::Bases(Pass { is_last: true, left, ..pass }, Release::default())
+                // Data with any earlier false date has outlasted this pass. Nodes tell the passes apart by their dates.
+                let limit = false_dates_from(objects.now()).plus_millis(SKEW_MILLIS);
+                let began_micros = limit.0.max(began_micros + 1);
+                Stage::Bases(Pass { began_micros, is_second: true, left, ..pass }, Release::default())
             }
             Stage::Verdict(pass) => {
                 let holders = self.report(is_outstanding).await?;

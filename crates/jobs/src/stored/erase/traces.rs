@@ -6,7 +6,7 @@
 use crate::garbage::Garbage;
 use esker_client::api::Second;
 use esker_client::api::erase::PendingNode;
-use esker_cluster::background::future_millis;
+use esker_cluster::background::{false_dates_from, is_overdue};
 use esker_index::command::{Command, CommandBody, DiscardStaged};
 use esker_index::query::{GetGarbageSpan, ListStaged};
 use esker_objects::Objects;
@@ -84,7 +84,7 @@ pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> 
 pub(super) async fn discard_future_uploads(objects: &Objects) -> Result<(), S3Error> {
     for group in objects.metadata.groups().await?.open() {
         let (before, limit) = (Timestamp(u64::MAX), CommandBody::STAGED_MAX);
-        let mut after = Some(DataId::new(future_millis(objects.now()), group, 0));
+        let mut after = Some(DataId::new(false_dates_from(objects.now()).millis(), group, 0));
         loop {
             let data = objects.metadata.ask(group, ListStaged { before, after, limit }).await?;
             let Some(last) = data.last() else { break };
@@ -98,14 +98,20 @@ pub(super) async fn discard_future_uploads(objects: &Objects) -> Result<(), S3Er
 
 /// Waits for the uploads that began before a time and are coded on arrival. Rows hold their shards, so no node takes them for strays.
 pub(super) async fn await_staged(objects: &Objects, began: Timestamp) -> Result<(), S3Error> {
-    let mut failures = 0;
+    // If the clock was set back, new uploads would keep the wait from ending.
+    let (began, mut failures) = (began.min(false_dates_from(objects.now())), 0);
     for group in objects.metadata.groups().await?.open() {
         // Ids begin with their time.
         let oldest = || ListStaged { before: Timestamp(u64::MAX), after: None, limit: 1 };
         while let Some(data) = objects.metadata.ask(group, oldest()).await?.first()
             && data.millis() <= began.millis()
         {
-            failures += 1;
+            let now = objects.now();
+            // The clock may be set back during the wait.
+            if data.millis() > false_dates_from(now).millis() {
+                discard_future_uploads(objects).await?;
+            }
+            failures += u32::from(is_overdue(data.millis(), now));
             if failures > FAILURES_MAX {
                 return Err(outstanding(format!(
                     "An upload that began at {} is not committed, and may have the data. Resume this job when it has ended, or \

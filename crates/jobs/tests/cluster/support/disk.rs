@@ -85,6 +85,11 @@ impl Disk {
         self.puts_held.send_replace(hold);
     }
 
+    /// How many puts wait.
+    pub fn puts_waiting(&self) -> usize {
+        self.puts_held.receiver_count()
+    }
+
     /// Lets lists wait that are made already, or lets them go on.
     pub fn hold_lists(&self, hold: bool) {
         self.lists_held.send_replace(hold);

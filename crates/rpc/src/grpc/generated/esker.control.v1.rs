@@ -165,7 +165,7 @@ pub struct ShredRequest {
     /// Another node at the same address refuses.
     #[prost(fixed64, tag = "1")]
     pub node: u64,
-    /// The erasing job, when it had removed the versions, and which of its two passes this is.
+    /// The erasing job, the latest date of the uploads that it waits for, and whether this is its last pass.
     #[prost(uint32, tag = "2")]
     pub job: u32,
     #[prost(uint64, tag = "3")]
