@@ -199,9 +199,10 @@ impl Trouble {
         if self.current.iter().any(|(_, other)| same(other)) {
             return false;
         }
+        let data_machines = cluster.machines.iter().filter(|it| it.index_disk.is_none()).count();
         match fault {
-            Fault::Drain(_) if cluster.machines.len() <= 3 => return false,
-            Fault::Join if cluster.machines.len() >= cluster.scale.machines_max => return false,
+            Fault::Drain(_) if data_machines <= 3 => return false,
+            Fault::Join if data_machines >= cluster.scale.machines_max => return false,
             Fault::Crash(_, End::Wipe)
                 if !cluster.scale.features.coding.as_ref().is_none_or(Coding::may_wipe) =>
             {
