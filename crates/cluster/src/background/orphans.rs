@@ -29,7 +29,7 @@ pub(super) async fn run(context: &TaskContext) {
     loop {
         from_millis =
             context.local.take_oldest_arrival().map_or(from_millis, |oldest| oldest.min(from_millis));
-        match context.delete_orphans(from_millis, || context.proposer.now()).await {
+        match context.delete_orphans(|| from_millis, || context.proposer.now()).await {
             Ok(judged_at) => {
                 let too_young = judged_at.millis().saturating_sub(context.orphan_age_ms());
                 round = (round + 1) % ROUNDS_PER_FULL_SWEEP;
@@ -53,16 +53,19 @@ impl TaskContext {
     /// their age: the time can step back, since a starting node goes by its own clock until it hears a leader.
     pub(super) async fn delete_orphans(
         &self,
-        from_millis: u64,
+        from_millis: impl Fn() -> u64,
         now: impl Fn() -> Timestamp,
     ) -> Result<Timestamp, Interrupted> {
         let mut judged_at = now();
         // Otherwise each would be condemned, which leaves a row for good.
         self.settle_own_deletions().await?;
         let earlier = |millis| BlobId { data: DataId::new(millis, GroupId::DIRECTORY, 0), chunk: 0 };
-        let mut after = from_millis.checked_sub(1).map(earlier);
+        let mut after = from_millis().checked_sub(1).map(earlier);
         loop {
-            let page = self.local.list(None, after, BLOBS_PER_PAGE).await?;
+            let mut page = self.local.list(None, after, BLOBS_PER_PAGE).await?;
+            // A limit that follows the clock has moved on, and new uploads may have passed the earlier one.
+            let from_millis = from_millis();
+            page.blobs.retain(|info| info.blob.data.millis() >= from_millis);
             let now = now();
             judged_at = judged_at.min(now);
             self.delete_orphans_among(&page.blobs, now).await?;

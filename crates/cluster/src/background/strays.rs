@@ -52,9 +52,9 @@ impl TaskContext {
     ) -> Result<Option<Stray>, Interrupted> {
         loop {
             self.views.refresh().await?;
-            let future = false_dates_from(self.proposer.now());
+            let future = || false_dates_from(self.proposer.now()).millis();
             // Their dates don't tell whether they were written before the erasure.
-            self.delete_orphans(future.millis(), || Timestamp(u64::MAX)).await?;
+            self.delete_orphans(future, || Timestamp(u64::MAX)).await?;
             let mut search = match resume {
                 Some(search) => search,
                 None => {

@@ -108,3 +108,19 @@ async fn data_that_is_dated_over_a_minute_ahead_is_deleted_at_once() {
     assert_eq!(find_stray(&world, NODE, world.now()).await, None);
     assert_eq!([near, far].map(|blob| world.disk(NODE).has(blob)), [true, false]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_that_begins_during_a_slow_search_is_not_taken_for_falsely_dated() {
+    let world = patient_world().await;
+    // More than a page, so that the upload is listed after the delay.
+    for ahead in 70_000..70_060 {
+        plant(&world, world.now().plus_millis(ahead));
+    }
+    world.disk(NODE).hold_lists(true);
+    let mut search = pin!(find_stray(&world, NODE, world.now()));
+    assert!(timeout(2 * MINUTE, &mut search).await.is_err());
+    let upload = plant(&world, world.now());
+    world.disk(NODE).hold_lists(false);
+    assert_eq!(search.await, None);
+    assert!(world.disk(NODE).has(upload));
+}

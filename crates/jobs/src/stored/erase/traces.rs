@@ -84,8 +84,9 @@ pub(super) async fn collect_garbage(objects: &Objects) -> Result<bool, S3Error> 
 pub(super) async fn discard_future_uploads(objects: &Objects) -> Result<(), S3Error> {
     for group in objects.metadata.groups().await?.open() {
         let (before, limit) = (Timestamp(u64::MAX), CommandBody::STAGED_MAX);
-        let mut after = Some(DataId::new(false_dates_from(objects.now()).millis(), group, 0));
+        let mut after = None;
         loop {
+            after = after.max(Some(DataId::new(false_dates_from(objects.now()).millis(), group, 0)));
             let data = objects.metadata.ask(group, ListStaged { before, after, limit }).await?;
             let Some(last) = data.last() else { break };
             after = Some(*last);
