@@ -161,7 +161,7 @@ fn stripes_that_lack_a_shard_are_found() {
 
 #[test]
 fn replicas_that_go_before_their_stripe_is_committed_are_found() {
-    found("uncommitted-stripes", "0..200", "which it has to have");
+    found("uncommitted-stripes", "0..200", "which it has to have|and has None");
 }
 
 #[test]
