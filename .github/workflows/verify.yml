@@ -46,5 +46,5 @@ jobs:
           docker run --rm --init --privileged --cgroupns host \
             --volume /dev:/dev --volume /var/lib/docker --volume /tmp \
             --volume "$RUNNER_TEMP/bin/micromamba:/usr/local/bin/micromamba:ro" \
-            --volume "$PWD:/src" --workdir /src rust:1.95-bookworm \
+            --volume "$PWD:/src" --workdir /src rust:1.100-bookworm \
             sh -c 'git config --global safe.directory "*" && exec .ci/run "$@"' sh "${arguments[@]}"

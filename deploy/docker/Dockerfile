@@ -9,7 +9,7 @@
 # What the binary loads (glibc and libgcc), a user, and the names of services. `binary` needs one whose glibc is not
 # older than that of the machine that built it.
 ARG BASE=gcr.io/distroless/cc-debian12
-ARG RUST=rust:1.95-bookworm
+ARG RUST=rust:1.100-bookworm
 
 FROM ${BASE} AS runtime
 LABEL org.opencontainers.image.title="Esker" \

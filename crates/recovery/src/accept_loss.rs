@@ -59,7 +59,7 @@ impl AcceptLoss {
         let lost = users_of(&cluster, &blobs).await.map_err(refused)?;
         let (format, mut listed) = (self.output.format(), list(&lost));
         if format == Format::Text {
-            terminal::answer(&std::mem::take(&mut listed));
+            let _ = terminal::answer(&std::mem::take(&mut listed));
         }
         let output = |text: String, recorded: &str| {
             Report::indented(text, &json!({ "lost": lost, "recorded": recorded })).output(format)
@@ -76,7 +76,7 @@ impl AcceptLoss {
             terminal::confirm(&listed, &format!("Accept the loss of {what}?"))
         };
         if !matches!(agreed, Ok(true)) {
-            terminal::answer(&output(String::new(), "none"));
+            let _ = terminal::answer(&output(String::new(), "none"));
             return Err(match agreed {
                 Ok(_) => BackupError::Refused("nothing was accepted".to_owned()),
                 Err(error) => BackupError::Usage(error.to_string()),

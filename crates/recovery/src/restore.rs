@@ -171,7 +171,7 @@ impl Restore {
 }
 
 fn refuse(report: &str, why: &str) -> BackupError {
-    terminal::answer(report);
+    let _ = terminal::answer(report);
     BackupError::Refused(why.to_owned())
 }
 

@@ -87,26 +87,26 @@ impl Backup {
         let format = self.output.format();
         let render = |outcome: &Outcome| outcome.to_report().output(format);
         if outcome.report.has_new_losses() {
-            esker_cli::terminal::answer(&render(&outcome));
+            let _ = esker_cli::terminal::answer(&render(&outcome));
             return Err(BackupError::Refused(
                 "the backup is incomplete: the cluster no longer has the data of what is listed. All else was saved. If the data is gone for good, run `esker accept-loss`".to_owned(),
             ));
         }
         if !catalog.skipped().is_empty() {
-            esker_cli::terminal::answer(&render(&outcome));
+            let _ = esker_cli::terminal::answer(&render(&outcome));
             return Err(BackupError::Refused(
                 "only a partial backup was saved, and nothing was pruned: a complete backup needs all groups. See esker admin groups".to_owned(),
             ));
         }
         if let Err(error) = refuse_misdated(&repository, &catalog).await {
-            esker_cli::terminal::answer(&render(&outcome));
+            let _ = esker_cli::terminal::answer(&render(&outcome));
             return Err(error);
         }
         if let Some(keep) = self.keep {
             match prune(&repository, &catalog, &copied, keep).await {
                 Ok(pruned) => outcome.pruned = Some(pruned),
                 Err(error) => {
-                    esker_cli::terminal::answer(&render(&outcome));
+                    let _ = esker_cli::terminal::answer(&render(&outcome));
                     return Err(BackupError::Refused(format!(
                         "the backup was saved, but --keep failed: {error}"
                     )));

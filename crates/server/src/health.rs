@@ -131,7 +131,7 @@ pub(crate) async fn run(ask: Ask) -> Result<String, HealthError> {
     document["address"] = address.as_str().into();
     let output = |text: String| Report::new(text, &document).output(ask.output.format());
     if (report.status, status) != (HealthStatus::Ok, StatusCode::OK) {
-        terminal::answer(&output(String::new()));
+        let _ = terminal::answer(&output(String::new()));
         return Err(HealthError::Failing { address, reasons: report.reasons.join("; ") });
     }
     let remarks = report.remarks.into_iter();

@@ -35,7 +35,7 @@ pub(crate) fn recorded_end(disk: &dyn Disk, dir: &Path, salt: u64) -> Option<Log
     let mut bytes = [0; BYTES];
     disk.open(&dir.join(FILE), OpenMode::Read).ok()?.read_exact_at(&mut bytes, 0).ok()?;
     let is_intact = bytes[..4] == MAGIC && u32_at(&bytes, 4)? == crc32c(&bytes[8..]);
-    let is_same_log = bytes[24..].chunks_exact(8).any(|known| known == salt.to_le_bytes());
+    let is_same_log = bytes[24..].as_chunks().0.contains(&salt.to_le_bytes());
     let end = LogPosition { segment: u64_at(&bytes, 8)?, offset: u64_at(&bytes, 16)? };
     (is_intact && is_same_log).then_some(end)
 }
@@ -64,8 +64,8 @@ impl SyncedEnd {
         }
         let mut bytes = [0; BYTES];
         let fields = [active.number, active.end].into_iter().chain(self.salts);
-        for (place, field) in bytes[8..].chunks_exact_mut(8).zip(fields) {
-            place.copy_from_slice(&field.to_le_bytes());
+        for (place, field) in bytes[8..].as_chunks_mut().0.iter_mut().zip(fields) {
+            *place = field.to_le_bytes();
         }
         let crc = crc32c(&bytes[8..]);
         bytes[..4].copy_from_slice(&MAGIC);

@@ -105,6 +105,13 @@ pub(crate) fn need_from_conda_forge(tool: &str, args: &[&str], package: &str) ->
     works(tool, args).then_some(()).ok_or(TaskError::Missing(missing))
 }
 
+/// As [`need`], for the standard library of a target.
+pub(crate) fn need_target(triple: &str) -> Result<(), TaskError> {
+    let folder = output(Command::new("rustc").args(["--print", "target-libdir", "--target", triple]))?;
+    let missing = format!("Rust lacks a target: run `rustup target add {triple}`");
+    Path::new(folder.trim()).is_dir().then_some(()).ok_or(TaskError::Missing(missing))
+}
+
 /// This process's `PATH`, with these folders in front.
 pub(crate) fn path_with(folders: &[&Path]) -> OsString {
     let mut path: OsString = folders.iter().flat_map(|folder| [folder.as_os_str(), ":".as_ref()]).collect();

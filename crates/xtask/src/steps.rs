@@ -5,7 +5,7 @@
 
 use crate::build::{self, Build};
 use crate::parts::Part;
-use crate::process::{TaskError, need, need_from_conda_forge, niced, path_with, run};
+use crate::process::{TaskError, need, need_from_conda_forge, need_target, niced, path_with, run};
 use crate::runner::Length;
 use crate::supervise::{Limits, listed, supervise};
 use crate::test_programs::{self, Priority, TestProgram};
@@ -137,7 +137,7 @@ pub(crate) const STEPS: &[Step] = &[
     step("book", Some(30), 1, |context, _| book::build(context.workspace)),
     step("shared dependencies", Some(20), 1, |context, _| shared::check(context.workspace)),
     step("workflows, licences and sources", None, 1, workflows_and_licences),
-    step("macOS, with the oldest Rust", None, 1, macos),
+    step("macOS", None, 1, macos),
     step("compilation of programs", Some(1200), 1, |context, _| context.build().map(drop)),
     step("fuzzing, briefly", Some(50), 1, fuzzing),
     step("compilation of tests, and clippy", Some(3000), 1, |context, _| {
@@ -220,9 +220,8 @@ fn workflows_and_licences(context: &Context<'_>, _: Part) -> Result<(), TaskErro
 
 /// Type-checks the binary without linking it. Zig compiles the C code of dependencies, so that Apple's SDK is not needed.
 fn macos(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
-    need_variable("ESKER_OLDEST_RUST")?;
-    let rust = std::env::var_os("ESKER_OLDEST_RUST").unwrap_or_default();
-    let path = path_with(&[&venv::ensure_dist(context.workspace)?.join("bin"), Path::new(&rust)]);
+    need_target("x86_64-apple-darwin")?;
+    let path = path_with(&[&venv::ensure_dist(context.workspace)?.join("bin")]);
     let mut command = without_package_variables(Command::new("cargo-zigbuild"));
     command.current_dir(context.workspace.root()).env("PATH", path).env_remove("CARGO");
     run(command.args([

@@ -322,7 +322,7 @@ fn data(status: &Status) -> String {
     }
     let data = &status.data;
     // Earlier releases count the replicas of silent nodes as present.
-    let counted_before = Some(data.under_replicated).filter(|_| !status.nodes.iter().any(Node::is_silent));
+    let counted_before = (!status.nodes.iter().any(Node::is_silent)).then_some(data.under_replicated);
     let incomplete = status.redundancy.as_ref().map(|found| found.incomplete_groups).or(counted_before);
     let or_unknown = |number: Option<u64>| number.map_or_else(|| "?".to_owned(), |n| n.to_string());
     format!(

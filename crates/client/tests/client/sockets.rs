@@ -24,7 +24,7 @@ async fn serve(replies: Vec<Response<String>>) -> (String, Seen) {
     let (url, seen) = (format!("http://{}", listener.local_addr().unwrap()), Seen::default());
     let shared = (Arc::clone(&seen), Arc::new(replies));
     tokio::spawn(async move {
-        for connection in 0.. {
+        for connection in 0..usize::MAX {
             let (stream, shared) = (listener.accept().await.unwrap().0, shared.clone());
             let service = service_fn(move |request: http::Request<Incoming>| {
                 let (seen, replies) = shared.clone();

@@ -26,8 +26,8 @@ proptest! {
             let mut picks = picks.into_iter().map(usize::from).cycle();
             let mut text = sample(operation, |count| picks.next().unwrap_or(0) % count);
             if operation.takes("AccessKeyId") {
-                let keys = world.rows.keys().filter_map(|name| name.strip_prefix("key/"));
-                text += &keys.last().map_or_else(String::new, |key| format!(" AccessKeyId={key}"));
+                let last = world.rows.keys().rev().find_map(|name| name.strip_prefix("key/"));
+                text += &last.map_or_else(String::new, |key| format!(" AccessKeyId={key}"));
             }
             if let Err(error) = world.call(&world.root(), &text) {
                 prop_assert_ne!(error.code, ErrorCode::ServiceFailure, "{}: {}", text, error);

@@ -167,7 +167,7 @@ pub(crate) fn copy(context: &mut Context<'_>, command: &CopyObject) -> Applied {
         },
     };
     if let Err(condition) = check_source(source_condition, &found, &object) {
-        let condition = Some(condition).filter(|_| context.group.level >= FormatLevel::Two);
+        let condition = (context.group.level >= FormatLevel::Two).then_some(condition);
         refuse!(Refusal::SourcePreconditionFailed { condition });
     }
     or_refuse!(check_encryption(command, &object));

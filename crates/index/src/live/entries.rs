@@ -158,7 +158,8 @@ pub(super) fn search(mut entries: Entries<'_>, key: &[u8]) -> Result<Position, F
 #[inline]
 pub(super) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
     const BLOCK: usize = 32;
-    let blocks = a.chunks_exact(BLOCK).zip(b.chunks_exact(BLOCK)).take_while(|(a, b)| a == b).count();
+    let blocks =
+        a.as_chunks::<BLOCK>().0.iter().zip(b.as_chunks::<BLOCK>().0).take_while(|(a, b)| a == b).count();
     let (a, b) = (&a[blocks * BLOCK..], &b[blocks * BLOCK..]);
     blocks * BLOCK + a.iter().zip(b).take_while(|(a, b)| a == b).count()
 }

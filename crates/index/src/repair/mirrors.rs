@@ -34,7 +34,7 @@ impl Repair<'_> {
             let (from, promoted) = (bucket.record.snapshots.examined, None);
             let is_explained = summary.role == Role::Primary && mirrors::must_keep_removed(self.rows, id)?;
             let keeping = Some(Keeping { seconds: Keeping::FOREVER, from, promoted });
-            stored = Some(MirrorRecord { keeping, ..MirrorRecord::default() }).filter(|_| !is_explained);
+            stored = (!is_explained).then(|| MirrorRecord { keeping, ..MirrorRecord::default() });
         }
         if stored.is_some() || summary.role != Role::Primary {
             let mut record = stored.unwrap_or_default();

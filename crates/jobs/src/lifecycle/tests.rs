@@ -272,9 +272,8 @@ async fn live(chosen: Vec<usize>, days: Vec<Vec<Step>>) -> Result<(), TestCaseEr
         let uploads: Vec<Timestamp> = uploads.into_iter().filter(stays).collect();
         world.work().await;
         let is_known = |entry: &VersionEntry| known.iter().any(|known| known.sequence == entry.sequence);
-        let shown = |entry: VersionEntry| {
-            (entry.key.as_str().to_owned(), Some(entry.sequence).filter(|_| is_known(&entry)))
-        };
+        let shown =
+            |entry: VersionEntry| (entry.key.as_str().to_owned(), is_known(&entry).then_some(entry.sequence));
         let left: Vec<Shown> = world.versions().await.into_iter().map(shown).collect();
         prop_assert_eq!(left, expected, "day {}", day);
         prop_assert_eq!(world.uploads().await, uploads, "day {}", day);

@@ -109,8 +109,8 @@ fn encode(Synced { commits, needs }: &Synced) -> [u8; SECTOR_BYTES] {
         [newest.len() as u64].into_iter().chain(newest.flat_map(|(journal, last)| [*journal, *last]));
     let needed = needs.iter().flat_map(|need| [need.journal, need.keyspace, need.manifest]);
     let numbers = numbers.chain([needs.len() as u64]).chain(needed);
-    for (place, number) in sector[HEAD_BYTES - 8..].chunks_exact_mut(8).zip(numbers) {
-        place.copy_from_slice(&number.to_le_bytes());
+    for (place, number) in sector[HEAD_BYTES - 8..].as_chunks_mut().0.iter_mut().zip(numbers) {
+        *place = number.to_le_bytes();
     }
     let checksum = xxh3_64(&sector[HEAD_BYTES - 8..]);
     sector[..8].copy_from_slice(&MAGIC);
@@ -124,7 +124,7 @@ fn decode(sector: &[u8]) -> Option<Synced> {
     if sector.len() != SECTOR_BYTES || magic != MAGIC || checksum != xxh3_64(body).to_le_bytes() {
         return None;
     }
-    let mut numbers = body.chunks_exact(8).filter_map(|bytes| bytes.try_into().ok().map(u64::from_le_bytes));
+    let mut numbers = body.as_chunks().0.iter().copied().map(u64::from_le_bytes);
     let count = usize::try_from(numbers.next()?).ok()?;
     let pairs = std::iter::from_fn(|| Some((numbers.next()?, numbers.next()?)));
     let commits = pairs.take(count).collect();

@@ -60,7 +60,7 @@ impl Objects {
 
     /// The key that takes the place of the source's: the active one, or for SSE-KMS the one with the same name.
     async fn counterpart(&self, envelope: &Envelope) -> Result<MasterKey, S3Error> {
-        let name = Some(envelope.key_name.as_str()).filter(|_| envelope.mode == EncryptionMode::Named);
+        let name = (envelope.mode == EncryptionMode::Named).then_some(envelope.key_name.as_str());
         let message = match self.master_key(name).await {
             Ok(Some(master)) => {
                 let (mode, context, bucket_key) =

@@ -117,10 +117,10 @@ impl Recover {
             None
         };
         if format == Format::Text {
-            terminal::answer(&report.to_string());
+            let _ = terminal::answer(&report.to_string());
         }
         if let Some(refusal) = refusal {
-            terminal::answer(&result(path, Some(&report), None).output(format));
+            let _ = terminal::answer(&result(path, Some(&report), None).output(format));
             rebuilt.discard(&world).await?;
             return Err(BackupError::Refused(refusal));
         }

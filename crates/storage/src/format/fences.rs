@@ -56,7 +56,7 @@ pub fn decode_fences(bytes: &[u8]) -> Result<FenceTable, FormatError> {
         return Err(FormatError::Field);
     }
     let mut table = FenceTable::new();
-    for entry in entries.chunks_exact(ENTRY_BYTES) {
+    for entry in entries.as_chunks::<ENTRY_BYTES>().0 {
         let (group, epoch) = (PlacementGroup(u16_at(entry, 0)?), PlacementEpoch(u64_at(entry, 2)?));
         if table.last_key_value().is_some_and(|(last, _)| *last >= group) {
             return Err(FormatError::Field);

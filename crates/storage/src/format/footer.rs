@@ -130,6 +130,6 @@ impl Trailer {
         if crc32c(bytes) != self.entries_crc {
             return Err(FormatError::Checksum);
         }
-        bytes.chunks_exact(ENTRY_BYTES).map(|entry| decode_entry(entry, self.data_end)).collect()
+        bytes.as_chunks::<ENTRY_BYTES>().0.iter().map(|entry| decode_entry(entry, self.data_end)).collect()
     }
 }

@@ -84,7 +84,7 @@ impl Fragment {
 
     /// Whether `data`, which starts with block `first` of the fragment, matches the fragment's checksums.
     pub fn verifies(&self, checksums: &[u8], first: usize, data: &[u8]) -> bool {
-        let wanted = checksums.chunks_exact(4).skip(first);
+        let wanted = checksums.as_chunks::<4>().0.iter().skip(first);
         let mut blocks = data.chunks(BLOCK_BYTES).zip(wanted).zip(first..);
         let covered = checksums.len() / 4 >= first + data.len().div_ceil(BLOCK_BYTES);
         covered

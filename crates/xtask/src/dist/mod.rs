@@ -6,7 +6,7 @@
 mod image;
 mod licences;
 
-use crate::process::{TaskError, need, output, path_with, run};
+use crate::process::{TaskError, need, need_target, output, path_with, run};
 use crate::workspace::Workspace;
 use crate::{containers, helm, venv};
 use clap::{Args, ValueEnum};
@@ -72,14 +72,6 @@ impl Architecture {
         }
         Ok(vec![qemu, "-L".to_owned(), libraries])
     }
-
-    fn need_standard_library(self) -> Result<(), TaskError> {
-        let triple = self.triple();
-        let folder = output(Command::new("rustc").args(["--print", "target-libdir", "--target", &triple]))?;
-        let missing =
-            format!("Rust lacks a target: run `rustup target add {triple}`, or omit it from --arch");
-        Path::new(folder.trim()).is_dir().then_some(()).ok_or(TaskError::Missing(missing))
-    }
 }
 
 struct Release<'a> {
@@ -111,7 +103,7 @@ pub(crate) fn dist(workspace: &Workspace, args: &DistArgs) -> Result<(), TaskErr
 
 impl Release<'_> {
     fn build(&self, architectures: &[Architecture], profile: &str) -> Result<(), TaskError> {
-        architectures.iter().try_for_each(|architecture| architecture.need_standard_library())?;
+        architectures.iter().try_for_each(|architecture| need_target(&architecture.triple()))?;
         containers::need_debian_archive()?;
         let tools = venv::ensure_dist(self.workspace)?;
         let mut helm = Command::new(helm::ensure(self.workspace, &tools)?);

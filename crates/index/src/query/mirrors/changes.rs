@@ -48,7 +48,7 @@ impl QuerySpec for ReadForMirror {
         let Some(bucket) = open_bucket(rows, id)? else { return Ok(None) };
         // During a handover the old primary follows a mirror that has yet to catch up with it.
         let is_behind = bucket.mirror.role == Role::Mirror && bucket.sequence < after.sequence;
-        let feed = match feed_for(rows, (id, &bucket), reader, Some(after).filter(|_| !is_behind))? {
+        let feed = match feed_for(rows, (id, &bucket), reader, (!is_behind).then_some(after))? {
             Ok(feed) => feed,
             Err(error) => return Ok(Some(Err(error))),
         };
