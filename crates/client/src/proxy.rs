@@ -28,7 +28,10 @@ impl Proxies {
     pub fn new(http: &str, https: &str, exceptions: &str) -> Proxies {
         // The matcher applies `*` to names only.
         let is_used = exceptions.trim() != "*";
-        Proxies(is_used.then(|| Arc::new(Matcher::builder().http(http).https(https).no(exceptions).build())))
+        Proxies(
+            is_used
+                .then(|| Arc::new(Matcher::builder().http(http).https(https).no(exceptions).build_lossy())),
+        )
     }
 
     pub(crate) fn of(&self, destination: &Uri) -> Option<Intercept> {

@@ -16,7 +16,7 @@ use esker_types::{BucketName, Timestamp};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::time::Duration;
 
 /// How long a form may take to arrive.
@@ -36,7 +36,7 @@ pub(crate) struct Context<'a> {
 
 impl Context<'_> {
     /// A form that posts a change.
-    pub(crate) fn form(&self, action: &Url, content: &Markup) -> Markup {
+    pub(crate) fn form(&self, action: &Url, content: &Html) -> Html {
         html! { form method="post" action=(action) { input type="hidden" name="token" value=(self.token); (content) } }
     }
 
@@ -53,12 +53,12 @@ impl Context<'_> {
     }
 
     /// A form that is a single button.
-    pub(crate) fn button(&self, action: &Url, label: &str) -> Markup {
+    pub(crate) fn button(&self, action: &Url, label: &str) -> Html {
         self.form(action, &html! { button { (label) } })
     }
 
     /// A form about one entry of a list. It is a card and no dialog, since a list can have a thousand.
-    pub(crate) fn question(&self, title: &str, back: &Url, action: &Url, fields: &Markup) -> Markup {
+    pub(crate) fn question(&self, title: &str, back: &Url, action: &Url, fields: &Html) -> Html {
         let cancel = html! { a.button href=(back) { "Cancel" } };
         view::card(
             title,

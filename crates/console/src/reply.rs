@@ -6,7 +6,7 @@ use esker_gateway::{Reply, ReplyBody};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use hyper::http::{HeaderName, HeaderValue, StatusCode, header};
-use maud::Markup;
+use maud::Html;
 use std::io::Write as _;
 
 const PROTECTION: [(&str, &str); 5] = [
@@ -29,7 +29,7 @@ pub(crate) fn full(status: StatusCode, content_type: &'static str, body: impl In
     reply
 }
 
-pub(crate) fn html(status: StatusCode, document: Markup) -> Reply {
+pub(crate) fn html(status: StatusCode, document: Html) -> Reply {
     full(status, "text/html; charset=utf-8", with_visible_text(&document.into_string()))
 }
 

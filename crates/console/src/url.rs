@@ -3,7 +3,7 @@
 //! Pages name keys in the query, because browsers would rewrite `a/../b` in a path.
 
 use esker_s3::encoding::encode_path;
-use maud::Render;
+use maud::{Output, ToHtml};
 use std::fmt::Display;
 
 /// A path with a query, encoded.
@@ -58,9 +58,9 @@ impl Url {
     }
 }
 
-impl Render for Url {
-    fn render_to(&self, buffer: &mut String) {
-        self.0.render_to(buffer);
+impl ToHtml for Url {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(&self.0);
     }
 }
 

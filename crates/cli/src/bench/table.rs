@@ -6,7 +6,7 @@ use esker_load::report::{COLUMNS, End, remarks, rows};
 /// The result.
 pub(super) fn of(name: &str, end: &End) -> String {
     let mut table = Table::new();
-    table.load_preset(NOTHING);
+    table.load_style(NOTHING);
     // One run has one name: the column of names says nothing.
     let shown = |cells: &[String; 10]| -> Vec<String> {
         let cells = cells.iter().enumerate().filter(|(column, _)| *column != 1);

@@ -148,7 +148,7 @@ fn table(jobs: &[UndoJob]) -> String {
         return "no undo jobs\n".to_owned();
     }
     let mut table = Table::new();
-    table.load_preset(NOTHING);
+    table.load_style(NOTHING);
     table.set_header(["JOB", "STATE", "PREFIX", "BACK TO", "KEYS", "SKIPPED", "STARTED", "BY"]);
     for job in jobs {
         let goal = match job.reverses {

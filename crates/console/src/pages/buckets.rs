@@ -13,7 +13,7 @@ use esker_access::Action;
 use esker_client::api::HeldByKind;
 use esker_s3::printable::printable;
 use hyper::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// Buckets on a page. Each takes up to six requests.
@@ -188,7 +188,7 @@ async fn row(cx: &Context<'_>, bucket: &str) -> Row {
     row
 }
 
-fn table(places: &[Place], rows: &[Row], mirrors: &BTreeSet<String>) -> Markup {
+fn table(places: &[Place], rows: &[Row], mirrors: &BTreeSet<String>) -> Html {
     let has_versioning = rows.iter().any(|row| row.versioning != Versioning::Unknown);
     let has_sizes = rows.iter().any(|row| row.held.is_some());
     html! {
@@ -227,7 +227,7 @@ fn table(places: &[Place], rows: &[Row], mirrors: &BTreeSet<String>) -> Markup {
     }
 }
 
-fn client_setup(cx: &Context<'_>) -> Result<Markup> {
+fn client_setup(cx: &Context<'_>) -> Result<Html> {
     let lines = [
         "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=…".to_owned(),
         format!("export AWS_DEFAULT_REGION={}", cx.console.settings.region),
@@ -239,7 +239,7 @@ fn client_setup(cx: &Context<'_>) -> Result<Markup> {
     )
 }
 
-pub(super) fn versioning_badge(versioning: Versioning) -> Markup {
+pub(super) fn versioning_badge(versioning: Versioning) -> Html {
     match versioning {
         Versioning::Enabled => badge(Tone::Good, "On"),
         Versioning::Suspended => badge(Tone::Warning, "Suspended"),

@@ -12,14 +12,14 @@ use esker_client::api::Call;
 use esker_client::api::cluster::erasure::Erasure;
 use esker_client::api::cluster::findings::{Section, Severity};
 use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, ServerDiskState, Status};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A node on its own has no address.
 fn name(node: &Node) -> &str {
     if node.address.is_empty() { "This node" } else { &node.address }
 }
 
-fn node_badge(node: &Node) -> Markup {
+fn node_badge(node: &Node) -> Html {
     match node.state.as_str() {
         "lost" => badge(Tone::Bad, "Lost"),
         _ if node.is_silent() => badge(Tone::Bad, "Not answering"),
@@ -86,7 +86,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
 }
 
 /// An earlier release sends no findings, and its silence about jobs is no good news.
-fn findings(status: &Status) -> Markup {
+fn findings(status: &Status) -> Html {
     let (problems, warnings) = (status.sections(Severity::Problem), status.sections(Severity::Warning));
     html! {
         @if status.findings.as_ref().is_some_and(Vec::is_empty) { p.notice.good { "Healthy. Nothing needs attention." } }
@@ -95,7 +95,7 @@ fn findings(status: &Status) -> Markup {
     }
 }
 
-fn sections(title: &str, sections: &[Section<'_>]) -> Markup {
+fn sections(title: &str, sections: &[Section<'_>]) -> Html {
     html! {
         div {
             h2 { (title) }
@@ -115,7 +115,7 @@ fn sections(title: &str, sections: &[Section<'_>]) -> Markup {
 }
 
 /// Remedies have their commands in backticks.
-fn with_code(text: &str) -> Markup {
+fn with_code(text: &str) -> Html {
     html! {
         @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } }
     }
@@ -134,7 +134,7 @@ fn failures(margin: Option<Margin>, exceeded: &str) -> String {
     }
 }
 
-fn coding(erasure: &Erasure, redundancy: Option<&Redundancy>) -> Markup {
+fn coding(erasure: &Erasure, redundancy: Option<&Redundancy>) -> Html {
     let mut code = erasure.code.clone().unwrap_or_else(|| "None".to_owned());
     if erasure.paused {
         code.push_str(" (paused)");
@@ -168,7 +168,7 @@ fn coding(erasure: &Erasure, redundancy: Option<&Redundancy>) -> Markup {
     }
 }
 
-fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
+fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Html {
     html! {
         table {
             thead {
@@ -204,7 +204,7 @@ fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
     }
 }
 
-fn disks(status: &Status) -> Markup {
+fn disks(status: &Status) -> Html {
     // What the node of such a disk last reported is out of date.
     let stopped = || status.disks.iter().filter(|disk| disk.state != ServerDiskState::Running);
     let nodes = status.nodes.iter().filter(|node| {
@@ -264,7 +264,7 @@ fn disks(status: &Status) -> Markup {
     }
 }
 
-fn index_cells(node: &Node) -> Markup {
+fn index_cells(node: &Node) -> Html {
     html! {
         @if let Some(space) = node.index_space {
             td { @if space.full { (badge(Tone::Bad, "Full")) } @else { (badge(Tone::Good, "Healthy")) } }
@@ -276,7 +276,7 @@ fn index_cells(node: &Node) -> Markup {
     }
 }
 
-fn stopped_badge(state: ServerDiskState) -> Markup {
+fn stopped_badge(state: ServerDiskState) -> Html {
     match state {
         ServerDiskState::Failed => badge(Tone::Bad, "Failed"),
         ServerDiskState::Empty => badge(Tone::Bad, "Empty"),
@@ -286,7 +286,7 @@ fn stopped_badge(state: ServerDiskState) -> Markup {
     }
 }
 
-fn groups(status: &Status) -> Markup {
+fn groups(status: &Status) -> Html {
     html! {
         table {
             thead {

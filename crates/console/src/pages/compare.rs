@@ -11,7 +11,7 @@ use crate::view::format::moment;
 use crate::view::layout::Page;
 use crate::view::{self, hidden};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 use similar::{ChangeTag, TextDiff};
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("Compare {}", old.name()), content))
 }
 
-fn options(versions: &[Entry], chosen: &str) -> Markup {
+fn options(versions: &[Entry], chosen: &str) -> Html {
     html! {
         @for entry in versions.iter().filter(|entry| entry.kind == Kind::Object) {
             option value=(entry.id) selected[entry.id == chosen] data-time=(moment(entry.modified)) {
@@ -75,7 +75,7 @@ fn options(versions: &[Entry], chosen: &str) -> Markup {
     }
 }
 
-fn lines(old: &str, new: &str) -> Markup {
+fn lines(old: &str, new: &str) -> Html {
     if old == new {
         return view::empty("No differences", "Both versions have the same content.");
     }

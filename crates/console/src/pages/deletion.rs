@@ -12,13 +12,13 @@ use esker_client::{ListKind, Listing};
 use esker_gateway::BucketRights;
 use esker_s3::encoding::encode_path;
 use futures::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Most objects that one click deletes.
 const KEYS_MAX: usize = 1000;
 
 /// The button that submits a form of keys to delete. Unless versions are known to be kept, it asks first.
-pub(super) fn button(versioning: Versioning) -> Markup {
+pub(super) fn button(versioning: Versioning) -> Html {
     if versioning == Versioning::Enabled {
         return html! { button.danger { "Delete" } };
     }

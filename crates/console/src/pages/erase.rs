@@ -10,10 +10,10 @@ use crate::view::{self, Tone, badge, card};
 use esker_access::Action;
 use esker_client::api::erase::ErasePlan;
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The way to the plan for a key or a folder, for those who may erase.
-pub(super) fn link(cx: &Context<'_>, bucket: &str, key: &str) -> Markup {
+pub(super) fn link(cx: &Context<'_>, bucket: &str, key: &str) -> Html {
     html! {
         @if cx.rights.on_cluster(Action::EraseData) {
             a.button.danger href=(Url::of_key("erase", bucket, key)) { "Erase…" }
@@ -25,7 +25,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let (bucket, key) = (cx.params.bucket()?, cx.params.text("key"));
     let folder = split_key(key).0;
     let plan = match key {
-        "" => Markup::default(),
+        "" => Html::default(),
         _ => {
             let found = cx.store.client.plan_erase(bucket, key).await?;
             if cx.store.client.lacks_slash(&found).await? { as_folder(bucket, key) } else { plan(cx, &found) }
@@ -46,7 +46,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("Erase in {bucket}"), content))
 }
 
-fn as_folder(bucket: &str, key: &str) -> Markup {
+fn as_folder(bucket: &str, key: &str) -> Html {
     let advice = html! {
         a href=(Url::of_key("erase", bucket, &format!("{key}/"))) { "Show the plan for all of it" }
         ". If you mean a deleted key of that name, enter any unused name."
@@ -54,7 +54,7 @@ fn as_folder(bucket: &str, key: &str) -> Markup {
     html! { div.card { (view::empty("This is a folder", advice)) } }
 }
 
-fn plan(cx: &Context<'_>, plan: &ErasePlan) -> Markup {
+fn plan(cx: &Context<'_>, plan: &ErasePlan) -> Html {
     let ErasePlan { bucket, key, holders, notes, needs_mfa } = plan;
     let table = html! {
         @if !plan.has_data() {

@@ -8,7 +8,7 @@ use esker_access::Action;
 use esker_gateway::BucketRights;
 use esker_s3::printable::printable;
 use esker_types::limits::KEY_BYTES_MAX;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 
 /// Enough for a time or a snapshot's name.
 const MOMENT_BYTES_MAX: usize = 64;
@@ -49,7 +49,7 @@ impl<'a> Frame<'a> {
     }
 
     /// The way from the list of buckets to a folder.
-    pub(super) fn crumbs(&self, prefix: &str, at: Option<&str>) -> Markup {
+    pub(super) fn crumbs(&self, prefix: &str, at: Option<&str>) -> Html {
         let names = prefix
             .split_inclusive('/')
             .map(|name| name.strip_suffix('/').filter(|name| !name.is_empty()).unwrap_or(name));
@@ -66,7 +66,7 @@ impl<'a> Frame<'a> {
         }
     }
 
-    pub(super) fn tabs(&self, current: &str) -> Markup {
+    pub(super) fn tabs(&self, current: &str) -> Html {
         let may = &self.may;
         let pages = [
             ("Objects", "browse", may.to_list(Action::ListBucket, self.home)),
@@ -86,22 +86,22 @@ impl<'a> Frame<'a> {
         view::tabs(&Vec::from_iter(usable.map(|(label, page, _)| (label, url(page)))), current)
     }
 
-    pub(super) async fn title(&self, cx: &Context<'_>, title: &str, actions: Markup) -> Markup {
+    pub(super) async fn title(&self, cx: &Context<'_>, title: &str, actions: Html) -> Html {
         titled(title, cx.store.traits(self.bucket, &self.may).await, actions)
     }
 
     /// All of it, for a page about the whole bucket.
-    pub(super) async fn heading(&self, cx: &Context<'_>, tab: &str) -> Markup {
-        let title = self.title(cx, self.bucket, Markup::default()).await;
+    pub(super) async fn heading(&self, cx: &Context<'_>, tab: &str) -> Html {
+        let title = self.title(cx, self.bucket, Html::default()).await;
         html! { (self.crumbs(self.home, None)) (title) (self.tabs(tab)) }
     }
 }
 
-pub(super) fn titled(title: &str, traits: Traits, actions: impl Render) -> Markup {
+pub(super) fn titled(title: &str, traits: Traits, actions: impl ToHtml) -> Html {
     html! { div.heading { div.actions { h1 { (printable(title)) } (badges(traits)) } div.actions { (actions) } } }
 }
 
-pub(super) fn badges(traits: Traits) -> Markup {
+pub(super) fn badges(traits: Traits) -> Html {
     html! {
         @if traits.is_importing { (badge(Tone::Warning, "Importing, read-only")) }
         @if traits.is_public { (badge(Tone::Warning, "Public")) }

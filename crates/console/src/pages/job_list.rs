@@ -12,7 +12,7 @@ use esker_access::Action;
 use esker_client::api::jobs::{Job, JobStatus};
 use esker_client::api::mirrors::{Mirror, MirrorState};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const ACTIONS: [(&str, &str); 3] = [("pause", "Pause"), ("resume", "Resume"), ("cancel", "Cancel")];
 
@@ -80,7 +80,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Jobs", content))
 }
 
-fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
+fn table(cx: &Context<'_>, jobs: &[&Job]) -> Html {
     html! {
         table.jobs {
             thead.unseen { tr { th { "Job" } th { "State" } th { "Actions" } } }
@@ -98,7 +98,7 @@ fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
 }
 
 /// Who started it and how far it is, with the id that commands take.
-pub(super) fn facts(job: &Job) -> Markup {
+pub(super) fn facts(job: &Job) -> Html {
     let done = match job.kind.as_str() {
         _ if job.is_delivery() => "delivered",
         "verify" | "import-verify" | "mirror-verify" => "checked",
@@ -117,7 +117,7 @@ pub(super) fn facts(job: &Job) -> Markup {
     }
 }
 
-fn buttons(cx: &Context<'_>, job: &Job) -> Markup {
+fn buttons(cx: &Context<'_>, job: &Job) -> Html {
     html! {
         @for (action, label) in ACTIONS {
             @if job.actions.iter().any(|allowed| allowed == action) {
@@ -128,7 +128,7 @@ fn buttons(cx: &Context<'_>, job: &Job) -> Markup {
 }
 
 /// An undo job has a page of its own, where it can also be reversed. The details of a delivery are with its target.
-fn name(cx: &Context<'_>, job: &Job) -> Markup {
+fn name(cx: &Context<'_>, job: &Job) -> Html {
     let undo = job.id.strip_prefix("undo:").and_then(|name| name.split_once(':'));
     let prefix = job.parameters.get("prefix").map_or("", String::as_str);
     let task = job_sentences::task(job);
@@ -140,7 +140,7 @@ fn name(cx: &Context<'_>, job: &Job) -> Markup {
     }
 }
 
-pub(super) fn state(job: &Job) -> Markup {
+pub(super) fn state(job: &Job) -> Html {
     match job.state {
         JobStatus::Running if job.is_failing() => badge(Tone::Bad, "Failing"),
         JobStatus::Running => badge(Tone::Plain, "Running"),
@@ -155,7 +155,7 @@ pub(super) fn state(job: &Job) -> Markup {
     }
 }
 
-pub(super) fn problems(job: &Job) -> Markup {
+pub(super) fn problems(job: &Job) -> Html {
     html! {
         @if let Some(reason) = &job.reason { div.muted { (reason) } }
         @if job.is_scanning() { div.muted { "Still comparing the existing objects." } }

@@ -13,7 +13,7 @@ use crate::view::{self, Tone, badge};
 use esker_access::Action;
 use esker_client::api::{Effect, JobState, SkippedPage, UndoJob};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(super) fn url(bucket: &str, prefix: &str, id: u64) -> Url {
     Url::page("job")
@@ -31,7 +31,7 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("Restores of {bucket}"), content))
 }
 
-fn table(bucket: &str, jobs: &[UndoJob]) -> Markup {
+fn table(bucket: &str, jobs: &[UndoJob]) -> Html {
     if jobs.is_empty() {
         return view::empty(
             "No restores yet",
@@ -66,7 +66,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let job: UndoJob = cx.store.json(call::get(&request)).await?;
     let here = url(bucket, &job.prefix, job.id);
     let is_running = job.state == JobState::Running;
-    let mut skipped = Markup::default();
+    let mut skipped = Html::default();
     if job.skipped() > 0 && !is_running {
         let page = cx
             .store
@@ -112,7 +112,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&title(&job), content))
 }
 
-fn skipped_keys(page: &SkippedPage, here: &Url) -> Markup {
+fn skipped_keys(page: &SkippedPage, here: &Url) -> Html {
     let why = |why: Effect| match why {
         Effect::Gone => "Its old version was removed for good",
         Effect::Denied => "Not permitted",
@@ -132,7 +132,7 @@ fn title(job: &UndoJob) -> String {
     job.reverses.map_or_else(|| format!("Restore {}", job.id), |other| format!("Reversal of restore {other}"))
 }
 
-fn state(job: &UndoJob) -> Markup {
+fn state(job: &UndoJob) -> Html {
     match job.state {
         JobState::Running => badge(Tone::Plain, "Running"),
         JobState::Paused => badge(Tone::Warning, "Paused"),

@@ -10,7 +10,7 @@ use crate::view::layout::Page;
 use crate::view::{self, chart};
 use esker_client::api::Call;
 use esker_types::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Points of a chart: an hour's samples.
 const POINTS: usize = 60;
@@ -77,7 +77,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Metrics", content))
 }
 
-fn charts(history: &[Sample], hours: usize) -> Markup {
+fn charts(history: &[Sample], hours: usize) -> Html {
     let stride = history.len().div_ceil(POINTS).clamp(1, hours);
     let mut samples: Vec<_> = history.iter().rev().step_by(stride).take(POINTS + 1).copied().collect();
     samples.reverse();

@@ -9,19 +9,19 @@ use crate::view::{self, Tone, badge};
 use esker_access::Action;
 use esker_client::api::mirrors::{MIRROR, Mirror, MirrorState, MirrorWarning};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(super) fn url(bucket: &str) -> Url {
     Url::page("mirror").with("bucket", bucket)
 }
 
 /// Their card among the jobs.
-pub(super) fn card(cx: &Context<'_>, mirrors: &[Mirror]) -> Markup {
+pub(super) fn card(cx: &Context<'_>, mirrors: &[Mirror]) -> Html {
     view::card("Mirrors", "", &table(cx, "jobs", mirrors))
 }
 
 /// Its buttons post to `page`.
-pub(super) fn table(cx: &Context<'_>, page: &str, mirrors: &[Mirror]) -> Markup {
+pub(super) fn table(cx: &Context<'_>, page: &str, mirrors: &[Mirror]) -> Html {
     let may_manage = cx.rights.on_cluster(Action::ManageMirrors);
     let button = |mirror: &Mirror| {
         let (action, label) =
@@ -56,7 +56,7 @@ pub(super) fn table(cx: &Context<'_>, page: &str, mirrors: &[Mirror]) -> Markup 
 }
 
 /// The buttons dismiss all warnings of a bucket, and post to `page`.
-pub(super) fn warnings(cx: &Context<'_>, page: &Url, warnings: &[MirrorWarning]) -> Markup {
+pub(super) fn warnings(cx: &Context<'_>, page: &Url, warnings: &[MirrorWarning]) -> Html {
     let may_dismiss = cx.rights.on_cluster(Action::ManageMirrors);
     html! {
         @for warning in warnings {
@@ -74,7 +74,7 @@ pub(super) async fn dismiss(cx: &Context<'_>) -> Result<Outcome> {
     Ok(Outcome::done(&format!("All warnings of {bucket} are dismissed.")))
 }
 
-pub(super) fn state(mirror: &Mirror) -> Markup {
+pub(super) fn state(mirror: &Mirror) -> Html {
     match mirror.state {
         MirrorState::Filling => badge(Tone::Plain, "Filling"),
         MirrorState::Following => badge(Tone::Good, "Following"),
@@ -85,7 +85,7 @@ pub(super) fn state(mirror: &Mirror) -> Markup {
 }
 
 /// None unless the bucket is a mirror and the user may know that.
-pub(super) async fn notice(cx: &Context<'_>, bucket: &str) -> Option<Markup> {
+pub(super) async fn notice(cx: &Context<'_>, bucket: &str) -> Option<Html> {
     let mirror = cx.store.client.mirror(bucket).await.ok()?;
     let source = mirror.source.as_deref()?;
     Some(html! {

@@ -44,12 +44,12 @@ use crate::view::layout::{self, Page};
 use crate::{archive, reply, transfer};
 use esker_gateway::Reply;
 use hyper::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// What follows a change.
 enum Outcome {
     /// The same page, with this notice.
-    Notice(Markup),
+    Notice(Html),
     /// This page in its place, because the change is yet to be confirmed.
     Ask(Page),
     /// Another page.
@@ -65,13 +65,13 @@ impl Outcome {
 pub(crate) async fn answer(name: &str, cx: &Context<'_>) -> Reply {
     let (status, notice) = match cx.head.method {
         // A selection is too long for an address.
-        Method::POST if name == "zip" => (None, Markup::default()),
+        Method::POST if name == "zip" => (None, Html::default()),
         Method::POST => match Box::pin(change(name, cx)).await {
             Ok(Outcome::Go(url)) => return reply::redirect(url.as_str()),
             Ok(Outcome::Ask(page)) => {
                 return reply::html(
                     StatusCode::OK,
-                    layout::signed_in(cx, section(name, cx), &Markup::default(), &page),
+                    layout::signed_in(cx, section(name, cx), &Html::default(), &page),
                 );
             }
             Ok(Outcome::Notice(notice)) => (
@@ -80,7 +80,7 @@ pub(crate) async fn answer(name: &str, cx: &Context<'_>) -> Reply {
             ),
             Err(failure) => (Some(failure.status), layout::alert(&failure)),
         },
-        _ => (None, Markup::default()),
+        _ => (None, Html::default()),
     };
     // The status of a change stands, even if the page can't be shown after it.
     let render = |page: &Page| {

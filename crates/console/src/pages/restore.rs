@@ -16,7 +16,7 @@ use esker_gateway::Reply;
 use esker_s3::printable::printable;
 use esker_types::SnapshotName;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Most pages of differences that a preview reads. The job itself has no limit.
 const PAGES_MAX: usize = 20;
@@ -90,7 +90,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Restore", content))
 }
 
-fn table(bucket: &str, prefix: &str, differences: &[Difference]) -> Markup {
+fn table(bucket: &str, prefix: &str, differences: &[Difference]) -> Html {
     html! {
         table {
             thead { tr { th { "Name" } th { "Effect" } th.wide { "Version to restore" } } }

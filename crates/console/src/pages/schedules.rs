@@ -10,12 +10,12 @@ use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, fields};
 use esker_access::Action;
 use esker_client::api::snapshots::{Schedule, action};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// What the form sends, and a question about it sends again.
 const FIELDS: [&str; 6] = ["name", "every", "every-unit", "count", "lock", "lock-unit"];
 
-pub(super) fn card(frame: &Frame<'_>, schedules: &[Schedule]) -> Markup {
+pub(super) fn card(frame: &Frame<'_>, schedules: &[Schedule]) -> Html {
     let here = url(frame.bucket);
     let (may_set, may_drop) =
         (frame.may.on_bucket(Action::TakeSnapshot), frame.may.on_bucket(Action::DropSnapshot));
@@ -44,7 +44,7 @@ pub(super) fn card(frame: &Frame<'_>, schedules: &[Schedule]) -> Markup {
     view::card("Schedules", add, &table)
 }
 
-fn facts(schedule: &Schedule) -> Markup {
+fn facts(schedule: &Schedule) -> Html {
     html! {
         small.detail {
             "Every " (period(schedule.every_seconds)) ", keeps " (schedule.count)
@@ -57,7 +57,7 @@ fn facts(schedule: &Schedule) -> Markup {
 }
 
 /// The form that the address asks for: to remove or change a schedule, or to add one.
-pub(super) fn editor(cx: &Context<'_>, frame: &Frame<'_>, schedules: &[Schedule]) -> Markup {
+pub(super) fn editor(cx: &Context<'_>, frame: &Frame<'_>, schedules: &[Schedule]) -> Html {
     let here = url(frame.bucket);
     if let Some(old) = schedules.iter().find(|schedule| schedule.name == cx.params.text("unschedule")) {
         let form = html! {
@@ -73,7 +73,7 @@ pub(super) fn editor(cx: &Context<'_>, frame: &Frame<'_>, schedules: &[Schedule]
         );
     }
     if !cx.params.has("schedule") || !frame.may.on_bucket(Action::TakeSnapshot) {
-        return Markup::default();
+        return Html::default();
     }
     let old = schedules.iter().find(|schedule| schedule.name == cx.params.text("schedule"));
     let form = html! {

@@ -10,7 +10,7 @@ use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, untitled};
 use esker_access::Action;
 use esker_client::api::snapshots::{FORK, Fork, Snapshot, Snapshots, action};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const DAY_SECONDS: u32 = 86_400;
 
@@ -57,7 +57,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("Snapshots of {bucket}"), content))
 }
 
-fn table(cx: &Context<'_>, Frame { bucket, may, .. }: &Frame<'_>, listed: &Snapshots) -> Markup {
+fn table(cx: &Context<'_>, Frame { bucket, may, .. }: &Frame<'_>, listed: &Snapshots) -> Html {
     let (may_restore, may_fork) = (may.under(Action::PutObject, ""), cx.rights.to_create_buckets());
     let may_drop = may.on_bucket(Action::DropSnapshot);
     if listed.snapshots.is_empty() {
@@ -87,7 +87,7 @@ fn table(cx: &Context<'_>, Frame { bucket, may, .. }: &Frame<'_>, listed: &Snaps
     }
 }
 
-fn forks(forks: &[Fork]) -> Markup {
+fn forks(forks: &[Fork]) -> Html {
     html! {
         table {
             thead { tr { th { "Bucket" } th { "Expires" } } }
@@ -103,7 +103,7 @@ fn forks(forks: &[Fork]) -> Markup {
     }
 }
 
-async fn drop_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -> Markup {
+async fn drop_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -> Html {
     let fields = html! {
         @if let Ok(held) = cx.store.client.measure_snapshot(bucket, name).await {
             p { "This gives up " (plural(held.count, "removed object")) " (" (bytes(held.bytes)) ") that only this snapshot keeps." }
@@ -119,7 +119,7 @@ async fn drop_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snaps
     )
 }
 
-fn fork_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -> Markup {
+fn fork_card(cx: &Context<'_>, bucket: &str, Snapshot { name, .. }: &Snapshot) -> Html {
     let fields = html! {
         p.muted { "A fork is a new bucket with this snapshot’s objects. No data is copied, and you can change it freely." }
         (view::field("Name of the new bucket", "new"))

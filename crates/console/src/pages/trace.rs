@@ -8,7 +8,7 @@ use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
 use esker_client::api::trace::{TraceFilter, TraceLine, TracePage};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const LINES_MAX: usize = 100;
 /// Name, label and example.
@@ -70,7 +70,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Trace", content))
 }
 
-fn requests(page: &TracePage) -> Markup {
+fn requests(page: &TracePage) -> Html {
     html! {
         @for gateway in &page.gateways {
             @if let Some(why) = &gateway.error {
@@ -89,7 +89,7 @@ fn requests(page: &TracePage) -> Markup {
     }
 }
 
-fn row(line: &TraceLine) -> Markup {
+fn row(line: &TraceLine) -> Html {
     let status = match line.status {
         None => badge(Tone::Plain, "Aborted"),
         Some(status @ ..400) => badge(Tone::Good, &status.to_string()),

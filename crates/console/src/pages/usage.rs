@@ -18,7 +18,7 @@ use esker_s3::lifecycle::{
 use esker_s3::times::parse_iso8601;
 use esker_s3::xml::read::lifecycle_rules;
 use esker_types::{Timestamp, VersionLock};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 
 /// Most pages of versions that the estimate for lifecycle rules reads.
@@ -102,7 +102,7 @@ async fn thinned(cx: &Context<'_>, bucket: &str) -> Option<Pass> {
 }
 
 /// The totals, and the largest rows.
-fn breakdown(what: &str, mut rows: Vec<(Markup, HeldByKind)>) -> Markup {
+fn breakdown(what: &str, mut rows: Vec<(Html, HeldByKind)>) -> Html {
     rows.sort_by_key(|(_, held)| Reverse(held.bytes));
     let Some(largest) = rows.first().map(|(_, held)| held.bytes) else {
         return html! {
@@ -147,7 +147,7 @@ fn breakdown(what: &str, mut rows: Vec<(Markup, HeldByKind)>) -> Markup {
     }
 }
 
-async fn lifecycle(cx: &Context<'_>, bucket: &str) -> Result<Markup> {
+async fn lifecycle(cx: &Context<'_>, bucket: &str) -> Result<Html> {
     let Some(document) = cx.store.configuration(bucket, "lifecycle").await? else {
         return Ok(html! {
             p.body.muted { "This bucket has no lifecycle rules, so everything is kept until somebody deletes it." }

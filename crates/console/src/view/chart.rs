@@ -3,11 +3,11 @@
 use super::format::{size, time};
 use super::{card, empty};
 use esker_types::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Bars side by side, each of some changes and the deletions among them. Heights go by the square root, so that one change still
 /// shows beside a thousand.
-pub(crate) fn bars(values: &[(u64, u64)]) -> Markup {
+pub(crate) fn bars(values: &[(u64, u64)]) -> Html {
     let highest = values.iter().map(|(changes, _)| *changes).max().unwrap_or(0) as f64;
     let path = |part: fn(&(u64, u64)) -> u64| {
         let bar = |(x, value): (usize, &(u64, u64))| {
@@ -24,7 +24,7 @@ pub(crate) fn bars(values: &[(u64, u64)]) -> Markup {
 }
 
 /// Parts of a whole as one bar. The figures stand beside it.
-pub(crate) fn shares(parts: &[u64], whole: u64) -> Markup {
+pub(crate) fn shares(parts: &[u64], whole: u64) -> Html {
     let percent = |value: u64| format!("{:.1}%", 100.0 * value as f64 / whole.max(1) as f64);
     html! {
         svg.shares aria-hidden="true" {
@@ -52,7 +52,7 @@ impl Scale {
 }
 
 /// A card with a value over time, and the same as a table. The time axis spans all points, also those without a value, which are gaps.
-pub(crate) fn line(title: &str, points: &[(Timestamp, Option<f64>)], scale: Scale) -> Markup {
+pub(crate) fn line(title: &str, points: &[(Timestamp, Option<f64>)], scale: Scale) -> Html {
     let values: Vec<_> = points.iter().filter_map(|(at, value)| Some((*at, (*value)?))).collect();
     let (Some((begins, _)), Some((ends, _)), Some((_, latest))) =
         (points.first(), points.last(), values.last())

@@ -39,6 +39,6 @@ mod tests {
         let (kept, shown) = ("&lt;\u{202e}&gt;\x1b", r"&lt;\u202e&gt;\u001b");
         let expected =
             format!(r#"<input value="{kept}"><a>{shown}</a><textarea>{kept}</textarea><p>{shown}</p>"#);
-        assert_eq!(with_visible_text(&page.0), expected);
+        assert_eq!(with_visible_text(&page.into_string()), expected);
     }
 }

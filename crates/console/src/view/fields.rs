@@ -3,10 +3,10 @@
 use super::field;
 use super::format::{UNITS, unit_of};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A field for a name that may stay empty.
-pub(crate) fn optional(label: &str, name: &str, placeholder: &str) -> Markup {
+pub(crate) fn optional(label: &str, name: &str, placeholder: &str) -> Html {
     html! {
         label {
             (label) " (optional)"
@@ -15,12 +15,12 @@ pub(crate) fn optional(label: &str, name: &str, placeholder: &str) -> Markup {
     }
 }
 
-pub(crate) fn checkbox(label: &str, name: &str) -> Markup {
+pub(crate) fn checkbox(label: &str, name: &str) -> Html {
     html! { label.check { input type="checkbox" name=(name); (label) } }
 }
 
 /// A list of which none is chosen yet; or a plain field, for somebody who may not know the options.
-pub(crate) fn choice(label: &str, name: &str, options: &[&str]) -> Markup {
+pub(crate) fn choice(label: &str, name: &str, options: &[&str]) -> Html {
     if options.is_empty() {
         return field(label, name);
     }
@@ -30,7 +30,7 @@ pub(crate) fn choice(label: &str, name: &str, options: &[&str]) -> Markup {
 }
 
 /// A number and its unit, which `Params::period` reads.
-pub(crate) fn period(label: &str, name: &str, seconds: Option<u32>) -> Markup {
+pub(crate) fn period(label: &str, name: &str, seconds: Option<u32>) -> Html {
     let (chosen, _) = seconds.map_or(UNITS[0], unit_of);
     let (number, unit_name) = (seconds.map(|seconds| seconds / chosen), format!("{name}-unit"));
     html! {
@@ -47,6 +47,6 @@ pub(crate) fn period(label: &str, name: &str, seconds: Option<u32>) -> Markup {
 }
 
 /// The field that `Params::confirm` checks.
-pub(crate) fn typed_name(name: &str) -> Markup {
+pub(crate) fn typed_name(name: &str) -> Html {
     field(html! { span { "Type " code { (printable(name)) } " to confirm" } }, "confirm")
 }

@@ -2,7 +2,7 @@
 
 use esker_s3::times::{format_iso8601, parse_iso8601};
 use esker_types::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The units of periods, in seconds.
 pub(crate) const UNITS: [(u32, &str); 4] = [(86_400, "day"), (3_600, "hour"), (60, "minute"), (1, "second")];
@@ -95,18 +95,18 @@ pub(crate) fn parse_moment(text: &str) -> Option<Timestamp> {
 }
 
 /// A time in UTC, which the script shows in the browser's zone.
-pub(crate) fn time(time: Timestamp) -> Markup {
+pub(crate) fn time(time: Timestamp) -> Html {
     let moment = moment(time);
     html! { time datetime=(moment) { (moment.replace('T', " ").replace('Z', " UTC")) } }
 }
 
 /// The same for a time in a reply.
-pub(crate) fn time_text(text: &str) -> Markup {
+pub(crate) fn time_text(text: &str) -> Html {
     parse_iso8601(text).map(time).unwrap_or_default()
 }
 
 /// A field for a time. The script converts between UTC and the browser's zone.
-pub(crate) fn time_field(label: &str, name: &str, value: Option<Timestamp>) -> Markup {
+pub(crate) fn time_field(label: &str, name: &str, value: Option<Timestamp>) -> Html {
     html! {
         label {
             span { (label) noscript { " (UTC)" } }

@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::url::Url;
 use esker_access::{Action, EntityKind};
 use hyper::StatusCode;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 /// The main navigation: the labels and pages that the session can use.
 fn sections(cx: &Context<'_>) -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -40,12 +40,12 @@ pub(crate) fn connections(cx: &Context<'_>) -> Vec<(&'static str, &'static str)>
 /// What a page shows.
 pub(crate) struct Page {
     title: String,
-    content: Markup,
+    content: Html,
     pub(crate) status: StatusCode,
 }
 
 impl Page {
-    pub(crate) fn new(title: &str, content: Markup) -> Page {
+    pub(crate) fn new(title: &str, content: Html) -> Page {
         Page { title: title.to_owned(), content, status: StatusCode::OK }
     }
 
@@ -66,12 +66,12 @@ impl Page {
 }
 
 /// Says why a change was not made. The script moves the text into the form that was sent.
-pub(crate) fn alert(failure: &Failure) -> Markup {
+pub(crate) fn alert(failure: &Failure) -> Html {
     html! { p.notice.bad role="alert" data-failure { (failure.message) } }
 }
 
 /// A page of the section `section`, below the result of the change that led to it.
-pub(crate) fn signed_in(cx: &Context<'_>, section: &str, notice: &Markup, page: &Page) -> Markup {
+pub(crate) fn signed_in(cx: &Context<'_>, section: &str, notice: &Html, page: &Page) -> Html {
     let body = html! {
         div id="page" data-token=(cx.token) {
             header {
@@ -96,20 +96,20 @@ pub(crate) fn signed_in(cx: &Context<'_>, section: &str, notice: &Markup, page: 
 }
 
 /// A single card, for somebody who is not signed in.
-pub(crate) fn signed_out(title: &str, content: &Markup) -> Markup {
+pub(crate) fn signed_out(title: &str, content: &Html) -> Html {
     document(title, &html! { main.gate { (brand()) div.card { h1 { (title) } (content) } } })
 }
 
 /// The page for a request that was not admitted.
-pub(crate) fn refusal(failure: &Failure) -> Markup {
+pub(crate) fn refusal(failure: &Failure) -> Html {
     signed_out(failure.title(), &html! { p data-failure { (failure.message) } })
 }
 
-fn brand() -> Markup {
+fn brand() -> Html {
     html! { a.brand href="/ui/" { img src=(ICON.path) alt="" width="26" height="26"; "Esker" } }
 }
 
-fn document(title: &str, body: &Markup) -> Markup {
+fn document(title: &str, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {

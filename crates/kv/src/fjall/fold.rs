@@ -61,7 +61,7 @@ impl Fold {
     }
 }
 
-/// The size of a fold's output. This follows `compaction/stream.rs` of lsm-tree 3.1.10.
+/// The size of a fold's output. This follows `compaction/stream.rs` of lsm-tree 3.1.14.
 fn kept_bytes(layout: &Layout, collectable: SeqNo) -> lsm_tree::Result<u64> {
     let scans = layout.level_zero().map(Table::scan).collect::<Result<_, _>>()?;
     let (mut bytes, mut previous) = (0, None);

@@ -1,6 +1,6 @@
 //! Reads one of fjall's journals, to know how much of it is whole before fjall opens it.
 //!
-//! The format is that of fjall 3.1.13 (`journal/entry.rs`), little-endian. A batch is one record:
+//! The format is that of fjall 3.1.14 (`journal/entry.rs`), little-endian. A batch is one record:
 //!
 //! | part | bytes |
 //! |---|---|

@@ -101,7 +101,7 @@ impl Layout {
     }
 
     /// An upper bound on the input of the next merge, in bytes. lsm-tree doesn't expose its choice, so this follows
-    /// `compaction/leveled/mod.rs` of 3.1.10.
+    /// `compaction/leveled/mod.rs` of 3.1.14.
     pub(super) fn next_merge_bytes(&self, table_bytes: u64) -> u64 {
         let is_over = |runs: &[Run], depth: u32| {
             size(runs.iter().flatten()) > table_bytes * u64::from(FIRST_LEVEL_TABLES) * LEVEL_RATIO.pow(depth)

@@ -1,10 +1,7 @@
 //! Keeps sequence numbers rising after a store is reopened.
 //!
-//! On recovery fjall continues after the highest sequence number that it finds in the keyspaces. It does not look at its own
-//! directory of keyspaces, and the highest number falls when compaction removes deletions. So the next number can lie below
-//! ones that the directory has used; then a drop gets a lower number than the creation it undoes, the next merge of the
-//! directory keeps the creation, and at the following recovery the journal's rows of the dropped keyspace are replayed into
-//! the keyspace that has the same name by then (found by the contract suite in fjall 3.1.13).
+//! On recovery fjall continues after the highest sequence number that it finds, and that number falls when compaction removes
+//! deletions. So a number could be used twice, and `journal::read` takes one that does not rise for corruption.
 //!
 //! The remedy is a row that holds a number which no sequence number has reached. It is raised, durably, before one does; an
 //! opened store continues at the row's number.

@@ -19,7 +19,7 @@ use super::upkeep::IDLE_COMMITS_MAX;
 use crate::{KvError, files};
 
 const DOING: &str = "retire a journal";
-/// From `worker_pool.rs` of fjall 3.1.13.
+/// From `worker_pool.rs` of fjall 3.1.14.
 pub(super) const FULL_BYTES: u64 = 64_000_000;
 /// Padding is worthwhile when the journal has this much, and this much was freed since the last time.
 const WORTHWHILE_BYTES: u64 = 4 << 20;

@@ -1,6 +1,6 @@
 //! Finds fjall's tables without opening the store, and verifies the files that list them.
 //!
-//! The formats are those of lsm-tree 3.1.10, little-endian. In `keyspaces/ID`, the file `current` has the number and the XXH3 of
+//! The formats are those of lsm-tree 3.1.14, little-endian. In `keyspaces/ID`, the file `current` has the number and the XXH3 of
 //! the manifest `vNUMBER`, which lists the files in `tables`. Manifests and tables end in a table of contents with a checksum.
 //! lsm-tree never verifies a manifest, and it allocates what a table of contents asks for before it verifies that.
 

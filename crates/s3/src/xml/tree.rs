@@ -107,7 +107,9 @@ impl Element {
             let event = reader.read_event().map_err(|error| {
                 let line =
                     line_of(text.as_bytes(), usize::try_from(reader.error_position()).unwrap_or(usize::MAX));
-                malformed(format_args!("line {line}: {:.200}", error.to_string()))
+                // The error itself names only its kind.
+                let why = std::error::Error::source(&error).unwrap_or(&error);
+                malformed(format_args!("line {line}: {:.200}", why.to_string()))
             })?;
             if let (Event::Start(tag) | Event::Empty(tag), Strictness::Request) = (&event, strictness) {
                 check_attributes(tag)?;
@@ -361,7 +363,7 @@ mod tests {
     #[test]
     fn a_syntax_error_names_its_line_or_its_element() {
         for (body, why) in [
-            (&b"<A>\n<B>\n</C></A>"[..], "line 3: "),
+            (&b"<A>\n<B>\n</C></A>"[..], "line 3: expected `</B>`"),
             (b"<A>\n\xfc</A>", "line 2 is not UTF-8"),
             (b"<A><B>", "<B> is not closed"),
             (b"<B/>", "<B> is the root element, but <A> is expected"),

@@ -6,10 +6,12 @@ use tracing_subscriber::filter::LevelFilter;
 
 /// The most that the libraries below may say: at `info` they tell what only their developers want to know, and openraft
 /// warns of each call to a node that is down.
-const LIBRARIES: [(&str, LevelFilter); 5] = [
+const LIBRARIES: [(&str, LevelFilter); 6] = [
     ("openraft", LevelFilter::ERROR),
     ("fjall", LevelFilter::WARN),
     ("lsm_tree", LevelFilter::WARN),
+    // With many cores or disks, it advises a larger cache for every keyspace at every start, which no setting offers.
+    ("lsm_tree::tree", LevelFilter::ERROR),
     ("sled", LevelFilter::WARN),
     ("ldap3", LevelFilter::ERROR),
 ];
@@ -59,21 +61,25 @@ mod tests {
     fn a_level_is_one_of_esker() {
         assert_eq!(
             of("warning"),
-            "warn,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,ldap3=error,rustls=error,esker=warn"
+            "warn,openraft=error,fjall=warn,lsm_tree=warn,lsm_tree::tree=error,\
+             sled=warn,ldap3=error,rustls=error,esker=warn"
         );
         assert_eq!((of("WARN"), of("2")), (of("warning"), of("warning")));
         assert_eq!(
             of("info"),
-            "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,ldap3=error,rustls=error,esker=info"
+            "info,openraft=error,fjall=warn,lsm_tree=warn,lsm_tree::tree=error,\
+             sled=warn,ldap3=error,rustls=error,esker=info"
         );
         assert_eq!((filter(None).ok(), of("")), (Some(of("info")), of("info")));
         assert_eq!(
             of("trace"),
-            "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,ldap3=error,rustls=warn,esker=trace"
+            "info,openraft=error,fjall=warn,lsm_tree=warn,lsm_tree::tree=error,\
+             sled=warn,ldap3=error,rustls=warn,esker=trace"
         );
         assert_eq!(
             of("error"),
-            "error,openraft=error,fjall=error,lsm_tree=error,sled=error,ldap3=error,rustls=error,esker=error"
+            "error,openraft=error,fjall=error,lsm_tree=error,lsm_tree::tree=error,\
+             sled=error,ldap3=error,rustls=error,esker=error"
         );
     }
 

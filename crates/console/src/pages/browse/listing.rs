@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::failure::Result;
 use crate::store::{Entry, Kind, ListPage, PAGE_ENTRIES};
 use esker_client::{Cursor, ListKind, Listing};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A search reads so many pages of so many names, and then offers to go on.
 const SEARCH_PAGES_MAX: usize = 20;
@@ -118,7 +118,7 @@ impl Folder<'_> {
     }
 
     /// The headers of the columns that [`Folder::cells`] fills.
-    pub(super) fn headers(&self, cx: &Context<'_>, listing: &ListPage) -> Markup {
+    pub(super) fn headers(&self, cx: &Context<'_>, listing: &ListPage) -> Html {
         let is_sortable = is_whole(cx, listing);
         html! {
             @for column in Column::ALL {

@@ -21,7 +21,7 @@ use esker_s3::printable::printable;
 use esker_types::{SnapshotName, Timestamp};
 use hyper::StatusCode;
 use listing::Order;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Which folder is shown, and how.
 #[derive(Clone, Copy)]
@@ -105,7 +105,7 @@ impl<'a> Folder<'a> {
     }
 
     /// The cell with an entry's checkbox.
-    fn checkbox(&self, entry: &Entry) -> Markup {
+    fn checkbox(&self, entry: &Entry) -> Html {
         let field = if entry.kind == Kind::Folder { "folder" } else { "object" };
         html! {
             td.select {
@@ -117,7 +117,7 @@ impl<'a> Folder<'a> {
     }
 
     /// The cells for name, size and date.
-    fn cells(&self, entry: &Entry) -> Markup {
+    fn cells(&self, entry: &Entry) -> Html {
         // The page of an object shows only versions that the bucket still has.
         let page = if self.snapshot.is_some() { "download" } else { "object" };
         let object = Url::of_key(page, self.bucket, &entry.key).with_some("at", self.moment());
@@ -136,7 +136,7 @@ impl<'a> Folder<'a> {
         }
     }
 
-    fn search_form(&self) -> Markup {
+    fn search_form(&self) -> Html {
         html! {
             form.search action="/ui/browse" role="search" {
                 (hidden("bucket", self.bucket)) (hidden("prefix", self.prefix))
@@ -148,7 +148,7 @@ impl<'a> Folder<'a> {
         }
     }
 
-    fn next_page(&self, listing: &ListPage) -> Markup {
+    fn next_page(&self, listing: &ListPage) -> Html {
         // `after` is where the next page's differences begin.
         let after = listing.entries.iter().map(|entry| &entry.key).max();
         // A search may show keys from far beyond its cursor.
@@ -169,7 +169,7 @@ impl<'a> Folder<'a> {
     }
 
     /// What stands in place of the entries if a search finds none.
-    fn no_match(listing: &ListPage) -> Markup {
+    fn no_match(listing: &ListPage) -> Html {
         match listing.next {
             Some(_) => view::empty("No match so far", "There are more names than one search looks at."),
             None => view::empty("No match", "No name contains that text."),
@@ -202,12 +202,12 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let is_denied = folder.moment().is_none() && listing.is_err();
     let (actions, entries) = match (folder.moment(), listing) {
         (None, Ok(listing)) => (
-            if mirror.is_some() { Markup::default() } else { present::actions(cx, may, &folder, versioning) },
+            if mirror.is_some() { Html::default() } else { present::actions(cx, may, &folder, versioning) },
             present::entries(cx, may, &folder, &listing, versioning).await,
         ),
         // The tabs stay, for somebody who has locked themselves out with a policy.
         (None, Err(failure)) if failure.is_denied() && may.on_bucket(Action::PutBucketPolicy) => {
-            (Markup::default(), html! { div.card { (view::unavailable(&failure)) } })
+            (Html::default(), html! { div.card { (view::unavailable(&failure)) } })
         }
         (None, Err(failure)) => return Err(failure),
         (Some(at), Ok(listing)) => {
@@ -219,8 +219,8 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         }
     };
     let timeline = match versioning {
-        Versioning::Off => Markup::default(),
-        _ if !may.to_list(Action::ListBucketVersions, folder.prefix) => Markup::default(),
+        Versioning::Off => Html::default(),
+        _ if !may.to_list(Action::ListBucketVersions, folder.prefix) => Html::default(),
         _ if is_small => {
             timeline::show(cx, &folder, timeline::own_changes(cx, &folder).await, snapshots).await
         }

@@ -11,16 +11,16 @@ use crate::view::{self, Tone, badge, untitled};
 use esker_access::Action;
 use esker_client::api::{Diff, Difference, Effect};
 use esker_gateway::BucketRights;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Most pages of differences that are read for one page of a folder.
 const DIFF_PAGES_MAX: usize = 2;
 
-pub(super) fn back(folder: &Folder<'_>) -> Markup {
+pub(super) fn back(folder: &Folder<'_>) -> Html {
     html! { a.button href=(Url::folder(folder.bucket, folder.prefix)) { "Back to now" } }
 }
 
-pub(super) fn actions(may: &BucketRights<'_>, folder: &Folder<'_>) -> Markup {
+pub(super) fn actions(may: &BucketRights<'_>, folder: &Folder<'_>) -> Html {
     let plan = Url::page("restore")
         .with("bucket", folder.bucket)
         .with("prefix", folder.prefix)
@@ -39,7 +39,7 @@ pub(super) async fn entries(
     folder: &Folder<'_>,
     listing: &ListPage,
     at: &str,
-) -> Markup {
+) -> Html {
     let url = diff_url(folder.bucket, folder.prefix, at);
     let diff = cx.store.diff(&url, None, cx.params.get("after"), DIFF_PAGES_MAX).await.ok();
     let (may_read, may_restore) = (folder.may_read(may), may.under(Action::PutObject, folder.prefix));
@@ -100,7 +100,7 @@ pub(super) async fn entries(
 }
 
 /// What became of an entry, and the difference if it is an object that has changed.
-fn since<'d>(entry: &Entry, diff: Option<&'d Diff>) -> (Markup, Option<&'d Difference>) {
+fn since<'d>(entry: &Entry, diff: Option<&'d Diff>) -> (Html, Option<&'d Difference>) {
     let concerns =
         |key: &str| key == entry.key || (entry.kind == Kind::Folder && key.starts_with(&entry.key));
     let Some(difference) =

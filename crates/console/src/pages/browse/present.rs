@@ -11,16 +11,16 @@ use esker_access::Action;
 use esker_client::{ListKind, Listing};
 use esker_gateway::BucketRights;
 use esker_s3::encoding::encode_path;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(super) fn actions(
     cx: &Context<'_>,
     may: &BucketRights<'_>,
     folder: &Folder<'_>,
     versioning: Versioning,
-) -> Markup {
+) -> Html {
     if !may.under(Action::PutObject, folder.prefix) {
-        return Markup::default();
+        return Html::default();
     }
     let fields = html! { (view::field("Name", "name")) (view::submit("new-folder", "Create")) };
     html! {
@@ -40,12 +40,12 @@ pub(super) async fn entries(
     folder: &Folder<'_>,
     listing: &ListPage,
     versioning: Versioning,
-) -> Markup {
+) -> Html {
     let [may_write, may_delete] =
         [Action::PutObject, Action::DeleteObject].map(|action| may.under(action, folder.prefix));
     let (may_read, may_undelete) = (folder.may_read(may), deletion::may_undelete(may, folder.prefix));
     let has_uploads = may_write && may.on_bucket(Action::ListBucketMultipartUploads);
-    let uploads = if has_uploads { unfinished_uploads(cx, folder).await } else { Markup::default() };
+    let uploads = if has_uploads { unfinished_uploads(cx, folder).await } else { Html::default() };
     let is_selectable = may_read || may_delete;
     let table = html! {
         (view::selection(&folder.zip_url(), may_read, html! { @if may_delete { (deletion::button(versioning)) } }))
@@ -92,14 +92,14 @@ pub(super) async fn entries(
 }
 
 /// The folder's open multipart uploads; nothing for those who may not list them.
-async fn unfinished_uploads(cx: &Context<'_>, folder: &Folder<'_>) -> Markup {
+async fn unfinished_uploads(cx: &Context<'_>, folder: &Folder<'_>) -> Html {
     let all = Listing::new(ListKind::Uploads, folder.bucket, folder.prefix);
     let page =
         cx.store.list(&Listing { delimiter: Some('/'), page_entries: Some(PAGE_ENTRIES), ..all }).await;
     let mut uploads = page.unwrap_or_default().entries;
     uploads.retain(|entry| entry.kind == Kind::Upload);
     if uploads.is_empty() {
-        return Markup::default();
+        return Html::default();
     }
     let table = html! {
         table {

@@ -9,7 +9,7 @@ use crate::view::{chart, hidden};
 use esker_client::api::snapshots::{self, Snapshot, Snapshots};
 use esker_client::{ListKind, Listing};
 use esker_types::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const STEPS: u64 = 100;
 /// Most snapshots that are named below the slider.
@@ -74,7 +74,7 @@ pub(super) async fn show(
     folder: &Folder<'_>,
     own: Option<Vec<Change>>,
     listed: Option<Vec<Snapshot>>,
-) -> Markup {
+) -> Html {
     let (from, to) = (cx.params.get("from"), cx.params.get("to"));
     let mut steps = steps(cx, folder, own.as_deref()).await;
     let date = html! {
@@ -162,11 +162,7 @@ pub(super) async fn snapshots(cx: &Context<'_>, folder: &Folder<'_>) -> Vec<Snap
 }
 
 /// A mark at the time of each snapshot within the period, and links to the newest. The one that is shown is named above its entries.
-fn marks(
-    folder: &Folder<'_>,
-    mut snapshots: Vec<Snapshot>,
-    (begins, ends): (Timestamp, Timestamp),
-) -> Markup {
+fn marks(folder: &Folder<'_>, mut snapshots: Vec<Snapshot>, (begins, ends): (Timestamp, Timestamp)) -> Html {
     snapshots.retain(|snapshot| {
         (begins.seconds().saturating_sub(1)..=ends.seconds()).contains(&snapshot.taken.0.seconds())
     });
@@ -223,7 +219,7 @@ fn at_second(second: u64) -> String {
     moment(at(second))
 }
 
-fn control(id: &str, label: &str, sign: &str, url: Option<Url>) -> Markup {
+fn control(id: &str, label: &str, sign: &str, url: Option<Url>) -> Html {
     match url {
         Some(url) => html! { a.button id=(id) href=(url) title=(label) aria-label=(label) { (sign) } },
         None => html! { button disabled title=(label) aria-label=(label) { (sign) } },

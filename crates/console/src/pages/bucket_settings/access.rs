@@ -8,15 +8,15 @@ use crate::view::format::indented;
 use crate::view::{Tone, badge};
 use esker_access::Action;
 use esker_client::documents;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const DORMANT: &str = "The bucket policy has statements for the public, which only the public access block holds back. Remove \
                        them from the policy before you make anything public here.";
 
 impl Settings<'_> {
-    pub(super) async fn public_access(&self) -> Markup {
+    pub(super) async fn public_access(&self) -> Html {
         if !self.may.on_bucket(Action::GetBucketPolicyStatus) {
-            return Markup::default();
+            return Html::default();
         }
         let may_change = self.may.on_bucket(Action::PutBucketPublicAccessBlock);
         if self.traits.is_public {
@@ -51,7 +51,7 @@ impl Settings<'_> {
         )
     }
 
-    pub(super) async fn policy(&self) -> Markup {
+    pub(super) async fn policy(&self) -> Html {
         let editor = Editor {
             verb: "policy",
             needs: Action::PutBucketPolicy,
@@ -62,7 +62,7 @@ impl Settings<'_> {
         self.document(editor, Action::GetBucketPolicy, "Who else may use this bucket, as S3’s JSON.").await
     }
 
-    pub(super) async fn cors(&self) -> Markup {
+    pub(super) async fn cors(&self) -> Html {
         let editor = Editor {
             verb: "cors",
             needs: Action::PutBucketCORS,
@@ -79,7 +79,7 @@ impl Settings<'_> {
     }
 
     /// A configuration that is edited as S3's own document.
-    async fn document(&self, editor: Editor<'_>, read: Action, purpose: &str) -> Markup {
+    async fn document(&self, editor: Editor<'_>, read: Action, purpose: &str) -> Html {
         let (title, name) = (editor.title, editor.verb);
         let show = |text: Option<&str>| {
             let field = html! {

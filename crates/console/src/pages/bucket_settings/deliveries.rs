@@ -8,7 +8,7 @@ use esker_access::Action;
 use esker_client::api::jobs::Job;
 use esker_client::api::targets::{MISSING, Target};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(super) struct Deliveries {
     bucket: String,
@@ -28,7 +28,7 @@ impl Deliveries {
     }
 
     /// Where a rule leads, and how its delivery is doing. `destination` is a replication's bucket.
-    pub(super) fn describe(&self, name: &str, destination: Option<&str>) -> Markup {
+    pub(super) fn describe(&self, name: &str, destination: Option<&str>) -> Html {
         let path = destination.map_or_else(|| name.to_owned(), |bucket| format!("{name}/{bucket}"));
         let job = self.jobs.iter().find(|job| job.parameters.get("target") == Some(&path));
         // The delivery tells a target from a namesake, if the bucket is another account's.

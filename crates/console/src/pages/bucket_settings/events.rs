@@ -12,12 +12,12 @@ use esker_client::notifications::{AddRuleError, Rule, event_name};
 use esker_s3::notification::is_target_name;
 use esker_s3::printable::printable;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 impl Settings<'_> {
-    pub(super) async fn events(&self, deliveries: &Deliveries) -> Markup {
+    pub(super) async fn events(&self, deliveries: &Deliveries) -> Html {
         if !self.may.on_bucket(Action::GetBucketNotification) {
-            return Markup::default();
+            return Html::default();
         }
         let rules = match self.cx.store.client.notification_rules(self.bucket).await {
             Ok(rules) => rules,
@@ -57,9 +57,9 @@ impl Settings<'_> {
     }
 
     /// Asks before the rule that the address names is removed.
-    pub(super) fn event_question(&self) -> Markup {
+    pub(super) fn event_question(&self) -> Html {
         let id = self.cx.params.get("unnotify").filter(|_| self.may.on_bucket(Action::PutBucketNotification));
-        let Some(id) = id else { return Markup::default() };
+        let Some(id) = id else { return Html::default() };
         let form = html! {
             p { "Events that already wait are still delivered. Later ones are never sent, even if you add the rule again." }
             div { button.primary.danger { "Remove rule" } }
@@ -70,7 +70,7 @@ impl Settings<'_> {
     }
 }
 
-fn facts(rule: &Rule) -> Markup {
+fn facts(rule: &Rule) -> Html {
     let events: Vec<&str> = rule.events.iter().map(String::as_str).collect();
     html! {
         small.detail {

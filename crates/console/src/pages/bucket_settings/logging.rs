@@ -10,14 +10,14 @@ use esker_client::logging::{Logging, PARTITIONS, default_prefix, partition};
 use esker_s3::logging::LoggingConfiguration;
 use esker_s3::printable::printable;
 use esker_types::BucketName;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const TITLE: &str = "Access logging";
 
 impl Settings<'_> {
-    pub(super) async fn logging(&self) -> Markup {
+    pub(super) async fn logging(&self) -> Html {
         if !self.may.on_bucket(Action::GetBucketLogging) {
-            return Markup::default();
+            return Html::default();
         }
         let logging = match self.cx.store.client.logging(self.bucket).await {
             Ok(logging) => logging,
@@ -48,7 +48,7 @@ impl Settings<'_> {
     }
 }
 
-fn fields(bucket: &str, logging: Option<&Logging>) -> Markup {
+fn fields(bucket: &str, logging: Option<&Logging>) -> Html {
     let (stored, chosen) = (logging.map(|it| &it.configuration), logging.and_then(Logging::partition));
     html! {
         p { "The target is another bucket of this account. Its policy gets a statement that admits the logs, if it needs one." }

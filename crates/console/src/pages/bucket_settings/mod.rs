@@ -24,7 +24,7 @@ use esker_gateway::BucketRights;
 use esker_s3::xml::Element;
 use esker_types::units::parse_bytes;
 use hyper::StatusCode;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 
 /// What the cards have in common.
 struct Settings<'a> {
@@ -90,7 +90,7 @@ impl Settings<'_> {
         self.url().action(verb)
     }
 
-    fn editor(&self, Editor { verb, needs, button, title, submit }: Editor<'_>, fields: &Markup) -> Markup {
+    fn editor(&self, Editor { verb, needs, button, title, submit }: Editor<'_>, fields: &Html) -> Html {
         html! {
             @if self.may.on_bucket(needs) {
                 button popovertarget=(verb) { (button) }
@@ -99,7 +99,7 @@ impl Settings<'_> {
         }
     }
 
-    fn button(&self, needs: Action, verb: &str, label: &str) -> Markup {
+    fn button(&self, needs: Action, verb: &str, label: &str) -> Html {
         html! { @if self.may.on_bucket(needs) { (self.cx.button(&self.action(verb), label)) } }
     }
 
@@ -108,10 +108,10 @@ impl Settings<'_> {
         &self,
         title: &str,
         (name, needs): (&str, Action),
-        show: impl FnOnce(Option<&str>) -> Result<(Markup, Markup, Markup)>,
-    ) -> Markup {
+        show: impl FnOnce(Option<&str>) -> Result<(Html, Html, Html)>,
+    ) -> Html {
         if !self.may.on_bucket(needs) {
-            return Markup::default();
+            return Html::default();
         }
         match self
             .cx
@@ -125,7 +125,7 @@ impl Settings<'_> {
         }
     }
 
-    async fn tags(&self) -> Markup {
+    async fn tags(&self) -> Html {
         let show = |document: Option<&str>| {
             let set = document.map(|xml| Element::parse_reply(xml.as_bytes(), "Tagging")).transpose()?;
             let set = set.unwrap_or_default().into_child("TagSet");
@@ -141,14 +141,14 @@ impl Settings<'_> {
                 title: "Edit tags",
                 submit: "Save tags",
             };
-            Ok((Markup::default(), text, self.editor(editor, &view::tag_fields(&tags))))
+            Ok((Html::default(), text, self.editor(editor, &view::tag_fields(&tags))))
         };
         self.card_of("Tags", ("tagging", Action::GetBucketTagging), show).await
     }
 
-    async fn quota(&self) -> Markup {
+    async fn quota(&self) -> Html {
         if !self.may.on_bucket(Action::PutBucketQuota) {
-            return Markup::default();
+            return Html::default();
         }
         let quota = match self.cx.store.usage(self.bucket).await {
             Ok(usage) => usage.quota,
@@ -166,7 +166,7 @@ impl Settings<'_> {
         setting("Quota", "", text, self.cx.form(&self.action("quota"), &fields))
     }
 
-    fn erasing(&self) -> Markup {
+    fn erasing(&self) -> Html {
         let text = "Removes a key or a folder for good, also from snapshots and from the nodes’ files. You see a plan first.";
         html! {
             @if self.cx.rights.on_cluster(Action::EraseData) {
@@ -175,7 +175,7 @@ impl Settings<'_> {
         }
     }
 
-    fn deletion(&self) -> Markup {
+    fn deletion(&self) -> Html {
         let text = html! {
             "Only an empty bucket can be deleted, and older versions count. " code { "esker bucket empty" } " removes them."
         };
@@ -188,7 +188,7 @@ impl Settings<'_> {
     }
 }
 
-fn setting(title: &str, state: impl Render, text: impl Render, controls: impl Render) -> Markup {
+fn setting(title: &str, state: impl ToHtml, text: impl ToHtml, controls: impl ToHtml) -> Html {
     card(title, state, &html! { div.body.stack { p.muted { (text) } div.actions { (controls) } } })
 }
 

@@ -11,14 +11,14 @@ use esker_access::Action;
 use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
 use esker_s3::xml::{Writer, read};
 use esker_types::{RetentionMode, RetentionPeriod};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 impl Settings<'_> {
-    pub(super) fn versioning(&self) -> Markup {
+    pub(super) fn versioning(&self) -> Html {
         let state = self.versioning;
         let (text, button) = match state {
             Versioning::Unknown if !self.may.on_bucket(Action::PutBucketVersioning) => {
-                return Markup::default();
+                return Html::default();
             }
             Versioning::Enabled if self.traits.has_lock => (
                 "Every change is kept and can be undone. With Object Lock, versioning can’t be suspended.",
@@ -37,7 +37,7 @@ impl Settings<'_> {
         setting("Versioning", versioning_badge(state), text, button.unwrap_or_default())
     }
 
-    pub(super) async fn lock(&self) -> Markup {
+    pub(super) async fn lock(&self) -> Html {
         let show = |document: Option<&str>| {
             let lock = document.map(|xml| read::object_lock_configuration(xml.as_bytes())).transpose()?;
             let default = lock.and_then(|lock| lock.default);
@@ -80,7 +80,7 @@ impl Settings<'_> {
         self.card_of("Object Lock", ("object-lock", Action::GetBucketObjectLockConfiguration), show).await
     }
 
-    pub(super) async fn encryption(&self) -> Markup {
+    pub(super) async fn encryption(&self) -> Html {
         let show = |document: Option<&str>| {
             let default = encryption_of(document)?.default;
             let key =

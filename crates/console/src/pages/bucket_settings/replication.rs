@@ -13,16 +13,16 @@ use esker_client::replication::{NewRule, target_of};
 use esker_s3::notification::is_target_name;
 use esker_s3::printable::printable;
 use esker_s3::replication::ReplicationRule;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Every change puts all rules again.
 const TAKEOVER: &str =
     "All rules then read objects with your key, and the destinations are compared with this bucket again.";
 
 impl Settings<'_> {
-    pub(super) async fn replication(&self, deliveries: &Deliveries) -> Markup {
+    pub(super) async fn replication(&self, deliveries: &Deliveries) -> Html {
         if !self.may.on_bucket(Action::GetReplicationConfiguration) {
-            return Markup::default();
+            return Html::default();
         }
         let stored = match self.cx.store.client.replication(self.bucket).await {
             Ok(stored) => stored,
@@ -70,10 +70,10 @@ impl Settings<'_> {
     }
 
     /// Asks before the rule that the address names is removed.
-    pub(super) fn replication_question(&self) -> Markup {
+    pub(super) fn replication_question(&self) -> Html {
         let id = self.cx.params.get("unreplicate");
         let Some(id) = id.filter(|_| self.may.on_bucket(Action::PutReplicationConfiguration)) else {
-            return Markup::default();
+            return Html::default();
         };
         let form = html! {
             p { "Copies stay where they are. If this is the last rule, objects that are still waiting will not be sent." }
@@ -90,7 +90,7 @@ impl Settings<'_> {
     }
 }
 
-fn facts(rule: &ReplicationRule) -> Markup {
+fn facts(rule: &ReplicationRule) -> Html {
     html! {
         small.detail {
             @if !rule.is_enabled { strong { "Disabled" } " · " }

@@ -9,14 +9,14 @@ use crate::view::{self, Tone, badge, card};
 use esker_access::Action;
 use esker_client::api::thin::{Census, Pass, ThinSetting, ThinStatus};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const TITLE: &str = "Thin versions";
 
 impl Settings<'_> {
-    pub(super) async fn thin(&self) -> Markup {
+    pub(super) async fn thin(&self) -> Html {
         if !self.cx.rights.on_cluster(Action::ThinBucket) {
-            return Markup::default();
+            return Html::default();
         }
         let status = match self.cx.store.client.thin_status(self.bucket).await {
             Ok(status) => status,
@@ -40,8 +40,8 @@ impl Settings<'_> {
         card(TITLE, state, &content)
     }
 
-    fn thin_controls(&self, status: &ThinStatus) -> Markup {
-        let dialog = |verb: &str, (button, title, submit): (&str, &str, &str), fields: Markup| {
+    fn thin_controls(&self, status: &ThinStatus) -> Html {
+        let dialog = |verb: &str, (button, title, submit): (&str, &str, &str), fields: Html| {
             let form = self.cx.form(&self.action(verb), &html! { (fields) (view::submit(verb, submit)) });
             html! { button popovertarget=(verb) { (button) } (view::dialog(verb, title, &form)) }
         };
@@ -74,7 +74,7 @@ impl Settings<'_> {
     }
 }
 
-fn facts(status: &ThinStatus) -> Markup {
+fn facts(status: &ThinStatus) -> Html {
     html! {
         dl.facts {
             dt { "Setting" } dd { (status.setting.to_string()) }
@@ -92,11 +92,11 @@ fn facts(status: &ThinStatus) -> Markup {
 }
 
 /// What a bucket's versions take, as of a pass.
-pub(crate) fn sizes(Pass { census, updated, .. }: &Pass) -> Markup {
+pub(crate) fn sizes(Pass { census, updated, .. }: &Pass) -> Html {
     html! { (bytes(census.logical_bytes())) " stored in " (bytes(census.stored_bytes())) ", as of " (time(updated.0)) }
 }
 
-fn details(census: &Census) -> Markup {
+fn details(census: &Census) -> Html {
     html! {
         @for (name, total) in [("Compressed", census.compressed), ("Deltas", census.deltas)] {
             @if total.count > 0 {

@@ -9,10 +9,10 @@ use crate::view::{Tone, badge};
 use esker_access::Action;
 use esker_s3::website::{Site, WebsiteConfiguration};
 use esker_s3::xml::read::website_configuration;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 impl Settings<'_> {
-    pub(super) async fn website(&self) -> Markup {
+    pub(super) async fn website(&self) -> Html {
         let show = |document: Option<&str>| {
             let website = document.map(|xml| website_configuration(xml.as_bytes())).transpose()?;
             let site = if let Some(WebsiteConfiguration::Site(site)) = &website { Some(site) } else { None };

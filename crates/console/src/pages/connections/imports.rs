@@ -10,7 +10,7 @@ use crate::view::layout::Page;
 use esker_client::api::import::UnfinishedImport;
 use esker_client::api::jobs::{Job, JobStatus};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     let imports = cx.store.client.import_states().await?;
@@ -33,7 +33,7 @@ pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Imports", content))
 }
 
-fn row(import: &UnfinishedImport, job: Option<&Job>) -> Markup {
+fn row(import: &UnfinishedImport, job: Option<&Job>) -> Html {
     html! {
         tr {
             td.name {

@@ -15,7 +15,7 @@ use esker_access::Action;
 use esker_client::api::mirrors::{Keep, Mirror, Obstacle, deny_statements};
 use esker_s3::printable::printable;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const WITH_SETTINGS: &str =
     "Apply the source’s default encryption, tags, website, CORS and lifecycle rules, the last paused";
@@ -38,7 +38,7 @@ pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("The mirror {}", mirror.bucket), content))
 }
 
-fn facts(mirror: &Mirror) -> Markup {
+fn facts(mirror: &Mirror) -> Html {
     let keeps = match mirror.keep_removed {
         Keep::Nothing => "Not kept".to_owned(),
         Keep::Seconds(seconds) => format!("Kept for {}", period(seconds)),
@@ -58,7 +58,7 @@ fn facts(mirror: &Mirror) -> Markup {
     }
 }
 
-fn how_far(mirror: &Mirror) -> Markup {
+fn how_far(mirror: &Mirror) -> Html {
     html! {
         "all changes as of "
         @if let Some((time, lag)) = mirror.as_of.as_ref().zip(mirror.lag_seconds) { (time_text(time)) " (" (span(lag)) " ago)" }
@@ -69,7 +69,7 @@ fn how_far(mirror: &Mirror) -> Markup {
 }
 
 /// The source's Deny statements, which nobody should believe to protect the mirror too.
-fn denies(mirror: &Mirror) -> Markup {
+fn denies(mirror: &Mirror) -> Html {
     let statements = deny_statements(&mirror.source_settings);
     let list = html! {
         p.body { "They do not apply here. Add those that you need to this bucket’s own policy." }
@@ -78,7 +78,7 @@ fn denies(mirror: &Mirror) -> Markup {
     html! { @if !statements.is_empty() { (card("The source’s Deny statements", "", &list)) } }
 }
 
-fn planned(cx: &Context<'_>, mirror: &Mirror, source: &str) -> Markup {
+fn planned(cx: &Context<'_>, mirror: &Mirror, source: &str) -> Html {
     let of = source.split_once('/').map_or(source, |(_, of)| of);
     let obstacle = mirror.obstacle().map(|obstacle| match obstacle {
         Obstacle::Paused => "Don’t begin now: this mirror is paused. Resume it first.",
@@ -103,7 +103,7 @@ fn planned(cx: &Context<'_>, mirror: &Mirror, source: &str) -> Markup {
     card("Planned promotion", "", &steps)
 }
 
-fn forced(cx: &Context<'_>, mirror: &Mirror, source: &str) -> Markup {
+fn forced(cx: &Context<'_>, mirror: &Mirror, source: &str) -> Html {
     let form = html! {
         p { (mirror.bucket) " has " (how_far(mirror)) " Later changes of " (source) " will not arrive." }
         @for (name, _) in deny_statements(&mirror.source_settings) {

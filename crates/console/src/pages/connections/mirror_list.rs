@@ -10,7 +10,7 @@ use crate::view::{self, fields};
 use esker_access::Action;
 use esker_client::api::mirrors::{Keep, Mirror, MirrorOptions, MirrorState};
 use esker_types::units::parse_rate;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     let listed = cx.store.client.mirrors().await?;
@@ -38,7 +38,7 @@ pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Mirrors", content))
 }
 
-fn add_form(stores: &[&str]) -> Markup {
+fn add_form(stores: &[&str]) -> Html {
     html! {
         (fields::choice("Target that leads to the other cluster", "to", stores))
         p.muted { "Its key needs " code { "esker:MirrorBucket" } " there." }
@@ -50,7 +50,7 @@ fn add_form(stores: &[&str]) -> Markup {
     }
 }
 
-fn demote_form(stores: &[&str]) -> Markup {
+fn demote_form(stores: &[&str]) -> Html {
     html! {
         p {
             "This is step 1 of a planned promotion. The bucket stops taking writes, and follows its mirror from then on. "

@@ -12,17 +12,17 @@ use crate::url::Url;
 use crate::view::{self, layout};
 use esker_access::Action;
 use esker_client::api::targets::{STORE, Target};
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 
 /// The top of one of the section's lists, whose tab has the same title.
-fn heading(cx: &Context<'_>, title: &str, lead: &str, actions: impl Render) -> Markup {
+fn heading(cx: &Context<'_>, title: &str, lead: &str, actions: impl ToHtml) -> Html {
     let tabs: Vec<_> =
         layout::connections(cx).into_iter().map(|(label, page)| (label, Url::page(page))).collect();
     html! { (view::heading(title, lead, actions)) @if tabs.len() > 1 { (view::tabs(&tabs, title)) } }
 }
 
 /// The way back from one entry to its list.
-fn crumbs(list: &str, page: &str) -> Markup {
+fn crumbs(list: &str, page: &str) -> Html {
     html! { nav.crumbs aria-label="Path" { a href=(Url::page(page)) { (list) } } }
 }
 

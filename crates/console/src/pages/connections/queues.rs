@@ -11,7 +11,7 @@ use crate::view::layout::Page;
 use crate::view::{self, fields};
 use esker_access::Action;
 use esker_client::sqs::{Queue, QueueSettings, queue_name};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Queues on a page. Each takes a request.
 const PAGE_QUEUES: usize = 50;
@@ -64,7 +64,7 @@ async fn read(cx: &Context<'_>, name: &str) -> Option<Queue> {
     cx.store.client.queue(name).await.ok()
 }
 
-fn table(cx: &Context<'_>, names: &[String], queues: &[Option<Queue>]) -> Markup {
+fn table(cx: &Context<'_>, names: &[String], queues: &[Option<Queue>]) -> Html {
     let verbs: Vec<_> = VERBS.into_iter().filter(|(.., needs)| cx.rights.on_queues(*needs)).collect();
     html! {
         table.jobs {
@@ -92,10 +92,10 @@ fn table(cx: &Context<'_>, names: &[String], queues: &[Option<Queue>]) -> Markup
 }
 
 /// The form that the address asks for, if any.
-async fn question(cx: &Context<'_>) -> Markup {
+async fn question(cx: &Context<'_>) -> Html {
     let chosen =
         VERBS.into_iter().find(|(verb, _, needs)| cx.params.has(verb) && cx.rights.on_queues(*needs));
-    let Some((verb, ..)) = chosen else { return Markup::default() };
+    let Some((verb, ..)) = chosen else { return Html::default() };
     let name = cx.params.text(verb);
     let queue = read(cx, name).await;
     let queue = queue.as_ref();
@@ -116,7 +116,7 @@ async fn question(cx: &Context<'_>) -> Markup {
     cx.question(&title, &url(), &url().action(verb), &html! { (view::hidden("name", name)) (form) })
 }
 
-fn editor(queue: Option<&Queue>) -> Markup {
+fn editor(queue: Option<&Queue>) -> Html {
     html! {
         (fields::period("Keep messages for (1 minute to 14 days)", "keep", queue.map(|it| it.keep_seconds)))
         (fields::period("Hide a received message for (up to 12 hours)", "visibility", queue.map(|it| it.visibility_timeout_seconds)))

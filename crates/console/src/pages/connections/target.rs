@@ -12,7 +12,7 @@ use esker_client::api::targets::{
 };
 use esker_s3::printable::printable;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The target that a request names.
 pub(super) fn named<'a>(cx: &'a Context<'_>) -> Result<TargetName<'a>> {
@@ -56,12 +56,12 @@ async fn stopping_mirrors(cx: &Context<'_>, target: &Target) -> String {
 }
 
 /// What waits once it is removed.
-fn effects(target: &Target, mirrors: &str) -> Markup {
+fn effects(target: &Target, mirrors: &str) -> Html {
     let text = target.waiting() + mirrors;
     html! { @if !text.is_empty() { p { (text) } } }
 }
 
-pub(super) fn kind(target: &Target) -> Markup {
+pub(super) fn kind(target: &Target) -> Html {
     let name = match target.kind.as_str() {
         MISSING => return badge(Tone::Bad, "Missing"),
         QUEUE => "Queue",
@@ -76,11 +76,11 @@ pub(super) fn kind(target: &Target) -> Markup {
 }
 
 /// The result appears on `page`.
-pub(super) fn test_button(cx: &Context<'_>, page: &str, target: &Target) -> Markup {
+pub(super) fn test_button(cx: &Context<'_>, page: &str, target: &Target) -> Html {
     html! { @if target.kind != MISSING { (cx.button(&target_url(page, target).action("test"), "Test")) } }
 }
 
-fn facts(target: &Target) -> Markup {
+fn facts(target: &Target) -> Html {
     html! {
         dl.facts {
             dt { "ARN" } dd { code { (target.arn) } }
@@ -95,7 +95,7 @@ fn facts(target: &Target) -> Markup {
     }
 }
 
-fn deliveries(target: &Target) -> Markup {
+fn deliveries(target: &Target) -> Html {
     let here = target_url("target", target);
     html! {
         @if target.deliveries.is_empty() { p.body.muted { "None. A bucket’s Settings have the rules for events and replication." } }
@@ -110,7 +110,7 @@ fn deliveries(target: &Target) -> Markup {
     }
 }
 
-pub(super) fn delivery_state(delivery: &Delivery) -> Markup {
+pub(super) fn delivery_state(delivery: &Delivery) -> Html {
     let state = match delivery.state {
         DeliveryState::Active => badge(Tone::Plain, "Running"),
         DeliveryState::Failing => badge(Tone::Bad, "Failing"),
@@ -119,7 +119,7 @@ pub(super) fn delivery_state(delivery: &Delivery) -> Markup {
     html! { (state) " From " (delivery.bucket) @if let Some(destination) = &delivery.destination { " to " (destination) } }
 }
 
-pub(super) fn progress(delivery: &Delivery) -> Markup {
+pub(super) fn progress(delivery: &Delivery) -> Html {
     html! {
         small.detail {
             (count(delivery.delivered)) " delivered"
@@ -135,10 +135,10 @@ pub(super) fn progress(delivery: &Delivery) -> Markup {
 }
 
 /// Asks before the delivery of the bucket that the address names skips anything.
-fn skip_question(cx: &Context<'_>, target: &Target) -> Markup {
+fn skip_question(cx: &Context<'_>, target: &Target) -> Html {
     let chosen: Vec<_> =
         target.deliveries.iter().filter(|delivery| delivery.bucket == cx.params.text("skip")).collect();
-    let Some(Delivery { bucket, .. }) = chosen.first() else { return Markup::default() };
+    let Some(Delivery { bucket, .. }) = chosen.first() else { return Html::default() };
     let (one, all) = match target.kind == STORE {
         true => (
             "This leaves out the object that fails.",

@@ -11,7 +11,7 @@ use crate::view::layout::Page;
 use crate::view::{self, fields};
 use esker_client::api::targets::{EventFormat, NewTarget, Target};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     let mut targets = cx.store.client.targets(None).await?.targets;
@@ -28,7 +28,7 @@ pub(in crate::pages) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Targets", content))
 }
 
-fn table(cx: &Context<'_>, targets: &[Target]) -> Markup {
+fn table(cx: &Context<'_>, targets: &[Target]) -> Html {
     let has_accounts = targets.iter().any(|target| target.account != targets[0].account);
     html! {
         table.jobs {
@@ -53,7 +53,7 @@ fn table(cx: &Context<'_>, targets: &[Target]) -> Markup {
 }
 
 /// No field gets a value, so that a secret is never sent back.
-fn form() -> Markup {
+fn form() -> Html {
     html! {
         div.pair { (view::field("Name", "name")) (fields::optional("Account", "account", "The first")) }
         (view::field("URL, without credentials", "url"))

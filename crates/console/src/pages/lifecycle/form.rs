@@ -5,7 +5,7 @@ use crate::context::Params;
 use crate::failure::{Failure, Result};
 use esker_s3::lifecycle::{Condition, Expiration, Filter, NoncurrentPeriod, Rule, RuleStatus};
 use esker_s3::printable::is_hidden;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A rule that does nothing yet.
 pub(super) fn blank() -> Rule {
@@ -24,7 +24,7 @@ pub(super) fn fits(rule: &Rule) -> bool {
         && rule.transitions.is_empty()
 }
 
-pub(super) fn fields(rule: &Rule) -> Markup {
+pub(super) fn fields(rule: &Rule) -> Html {
     let days = if let Some(Expiration::Days(days)) = rule.expiration { Some(days) } else { None };
     let number = |label: &str, name: &str, value: Option<u32>| {
         html! { label { (label) input type="number" name=(name) min="1" value=[value]; } }

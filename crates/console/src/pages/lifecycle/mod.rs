@@ -21,7 +21,7 @@ use esker_s3::lifecycle::{
     Filter, LifecycleConfiguration, Rule, RuleStatus, TRANSITION_MINIMUM, TransitionMinimum,
 };
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use sha2::{Digest as _, Sha256};
 
 fn url(bucket: &str) -> Url {
@@ -48,7 +48,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let history = cx.store.json::<History>(call::get(&Url::s3(bucket).flag("esker-history"))).await;
     let edited =
         rules.rules.iter().find(|rule| Some(rule.id.as_str()) == cx.params.get("edit") && form::fits(rule));
-    let editor = |title: &str, action: Url, fields: Markup| {
+    let editor = |title: &str, action: Url, fields: Html| {
         let fields = html! { (fields) button.primary { "Preview" } };
         card(
             title,
@@ -90,7 +90,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("Lifecycle rules of {bucket}"), content))
 }
 
-fn list(rules: &[Rule], buttons: impl Fn(&Rule) -> Markup) -> Markup {
+fn list(rules: &[Rule], buttons: impl Fn(&Rule) -> Html) -> Html {
     html! {
         @if rules.is_empty() { (view::empty("No rules", "Everything is kept until somebody deletes it.")) }
         @for rule in rules {
@@ -170,7 +170,7 @@ async fn confirmation(
         .filter(|rule| rule.status == RuleStatus::Enabled && !before.contains(rule))
         .collect();
     let preview = match changed.is_empty() {
-        true => Markup::default(),
+        true => Html::default(),
         false => preview::show(cx, bucket, rules, &changed).await.unwrap_or_else(|failure| {
             html! { p.notice.warning { "What these rules would remove can’t be shown: " (failure.message) } }
         }),
@@ -187,7 +187,7 @@ async fn confirmation(
         (crumbs)
         (view::heading("Save these rules?", "Nothing has changed yet. What rules remove for good can’t be restored.", actions))
         (preview)
-        (card("The rules after this change", "", &list(&rules.rules, |_| Markup::default())))
+        (card("The rules after this change", "", &list(&rules.rules, |_| Html::default())))
     };
     Page::new("Save these rules?", content)
 }

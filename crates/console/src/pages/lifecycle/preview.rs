@@ -9,7 +9,7 @@ use crate::view::{self, card};
 use esker_client::lifecycle::{Simulation, Total};
 use esker_s3::lifecycle::{LifecycleConfiguration, Rule};
 use esker_s3::printable::printable;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Most versions that a preview looks at.
 const VERSIONS_MAX: u64 = 10_000;
@@ -20,7 +20,7 @@ pub(super) async fn show(
     bucket: &str,
     rules: &LifecycleConfiguration,
     changed: &[&Rule],
-) -> Result<Markup> {
+) -> Result<Html> {
     let common = |one: String, other: String| {
         one.chars().zip(other.chars()).take_while(|(a, b)| a == b).map(|(a, _)| a).collect()
     };

@@ -7,7 +7,7 @@ use crate::security::header_text;
 use crate::transfer::{PDF, media_type};
 use crate::view::{self, format::bytes};
 use hyper::HeaderMap;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const PREVIEW_BYTES_MAX: u64 = 256 << 10;
 /// A larger image or PDF is not loaded unasked.
@@ -65,7 +65,7 @@ pub(super) fn size(headers: &HeaderMap) -> u64 {
     header_text(headers, "content-length").parse().unwrap_or(0)
 }
 
-pub(super) async fn preview(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
+pub(super) async fn preview(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Html {
     // Within one document, browsers reuse an image by its address even if it must not be cached.
     let address = |page| object.url(page).with("etag", header_text(headers, "etag").trim_matches('"'));
     let source = address("download");

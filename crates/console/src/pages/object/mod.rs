@@ -19,7 +19,7 @@ use esker_gateway::BucketRights;
 use esker_s3::encoding::encode_path;
 use esker_s3::printable::printable;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A version of an object.
 #[derive(Clone, Copy)]
@@ -94,15 +94,15 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             (
                 actions,
                 view::empty("Deleted", "A delete marker hides this object. Its older versions are kept."),
-                Markup::default(),
+                Html::default(),
             )
         }
         // HEAD gives no reason, but for a version that is listed this status has only one.
         Err(failure) if failure.status == StatusCode::BAD_REQUEST && entries.iter().any(is_shown) => {
             let advice = "Only an S3 client that has its key (SSE-C) can read it.";
-            (Markup::default(), view::empty("Encrypted with a client’s key", advice), Markup::default())
+            (Html::default(), view::empty("Encrypted with a client’s key", advice), Html::default())
         }
-        Err(failure) => (Markup::default(), view::unavailable(failure), Markup::default()),
+        Err(failure) => (Html::default(), view::unavailable(failure), Html::default()),
     };
     // Removing the marker on top of an object would bring it back, which is not what "Delete for good" promises.
     let hides_object = is_marker && is_current && entries.iter().any(|entry| entry.kind == Kind::Object);
@@ -110,7 +110,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let history = match &versions {
         Ok(listing) if versioning != Versioning::Off => versions::show(cx, may, object, id, listing),
         Err(failure) if !failure.is_denied() => card("Versions", "", &view::unavailable(failure)),
-        _ => Markup::default(),
+        _ => Html::default(),
     };
     let content = html! {
         (frame.crumbs(folder, at))
@@ -130,7 +130,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(object.name(), content))
 }
 
-fn actions(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, versioning: Versioning) -> Markup {
+fn actions(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, versioning: Versioning) -> Html {
     html! {
         @if let Some(version) = object.version {
             @if may.under(Action::PutObject, object.key) {
@@ -150,7 +150,7 @@ fn actions(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, version
     }
 }
 
-fn removal(cx: &Context<'_>, object: Object<'_>, version: &str) -> Markup {
+fn removal(cx: &Context<'_>, object: Object<'_>, version: &str) -> Html {
     let fields = html! {
         p { "Nobody will be able to bring this version back, unless a snapshot keeps it. Other versions stay." }
         (hidden("target", version))

@@ -14,7 +14,7 @@ use esker_s3::times::parse_http_date;
 use esker_s3::xml::{Element, Writer};
 use esker_types::Timestamp;
 use hyper::HeaderMap;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Headers that are shown, with their labels. Checksums and user metadata are shown too.
 const HEADERS: [(&str, &str); 9] = [
@@ -34,7 +34,7 @@ pub(super) async fn show(
     may: &BucketRights<'_>,
     object: Object<'_>,
     headers: &HeaderMap,
-) -> Markup {
+) -> Html {
     let tagging = cx.store.xml(call::get(&object.s3().flag("tagging")), "Tagging").await;
     let can_lock = matches!(cx.store.configuration(object.bucket, "object-lock").await, Ok(Some(_)));
     html! {
@@ -44,7 +44,7 @@ pub(super) async fn show(
     }
 }
 
-fn details(headers: &HeaderMap) -> Markup {
+fn details(headers: &HeaderMap) -> Html {
     let named = HEADERS.iter().filter_map(|(name, label)| Some(((*label).to_owned(), headers.get(*name)?)));
     let others = headers.iter().filter_map(|(name, value)| {
         let checksum = name
@@ -77,7 +77,7 @@ fn details(headers: &HeaderMap) -> Markup {
     }
 }
 
-fn tags(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, set: &Element) -> Markup {
+fn tags(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, set: &Element) -> Html {
     let tags: Vec<_> = set.all("Tag").map(|tag| (tag.field("Key"), tag.field("Value"))).collect();
     let fields = html! { (view::tag_fields(&tags)) (view::submit("tags", "Save tags")) };
     let edit =
@@ -94,7 +94,7 @@ fn tags(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, set: &Elem
     )
 }
 
-fn lock(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
+fn lock(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, headers: &HeaderMap) -> Html {
     let mode = header_text(headers, "x-amz-object-lock-mode");
     let until = header_text(headers, "x-amz-object-lock-retain-until-date");
     let (hold, toggled, label) = match header_text(headers, "x-amz-object-lock-legal-hold") {

@@ -7,12 +7,12 @@ use crate::pages::Outcome;
 use crate::security::header_text;
 use crate::view::{self, format::time};
 use esker_s3::auth::{PRESIGNED_SECONDS_MAX, Signer};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const LIFETIMES: [(u64, &str); 4] =
     [(60, "1 minute"), (3600, "1 hour"), (86_400, "1 day"), (PRESIGNED_SECONDS_MAX, "7 days")];
 
-pub(super) fn button(cx: &Context<'_>, object: Object<'_>) -> Markup {
+pub(super) fn button(cx: &Context<'_>, object: Object<'_>) -> Html {
     let fields = html! {
         p.muted { "Anyone with the link can download this object until the link expires or your key is disabled." }
         @if let Some(expires) = cx.session.expires() { p.muted { "It can’t outlast your sign-in, which ends on " (time(expires)) "." } }

@@ -9,7 +9,7 @@ use crate::view::{self, Tone, badge};
 use esker_access::Action;
 use esker_gateway::BucketRights;
 use esker_s3::encoding::encode_path;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Ids begin with their sequence, so it is their ends that differ at a glance.
 const SHORT_ID_CHARS: usize = 8;
@@ -21,7 +21,7 @@ pub(super) fn show(
     object: Object<'_>,
     shown: Option<&str>,
     listing: &ListPage,
-) -> Markup {
+) -> Html {
     let objects = || listing.entries.iter().filter(|entry| entry.kind == Kind::Object);
     let newest = objects().next().map(|entry| &entry.id);
     let may_read = may.under(Action::GetObjectVersion, object.key);
@@ -61,7 +61,7 @@ pub(super) fn show(
         }
     };
     let table = html! {
-        (view::selection(&Url::of_key("zip", object.bucket, object.key), may_read, Markup::default()))
+        (view::selection(&Url::of_key("zip", object.bucket, object.key), may_read, Html::default()))
         div.scroll { table {
             thead { tr { @if may_read { (view::select_all()) } th { "Saved" } (view::untitled("Actions")) } }
             tbody { @for entry in &listing.entries { (row(entry)) } }

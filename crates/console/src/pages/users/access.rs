@@ -11,7 +11,7 @@ use crate::view::{self, hidden};
 use esker_access::{Action, BucketGrant, EntityKind, canned};
 use esker_client::NewKey;
 use esker_s3::xml::Element;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The canned policies that are offered. The first is preselected.
 const LEVELS: [(&str, &str); 3] = [
@@ -25,14 +25,14 @@ const LIFETIMES: [(u32, &str); 4] =
 const SUGGESTIONS_MAX: usize = 100;
 
 /// The button and its dialog: for a new user, or for one that exists.
-pub(in crate::pages) async fn dialog(cx: &Context<'_>, user: Option<&str>, bucket: &str) -> Markup {
+pub(in crate::pages) async fn dialog(cx: &Context<'_>, user: Option<&str>, bucket: &str) -> Html {
     let needs: &[Action] = if user.is_some() {
         &[Action::PutUserPolicy]
     } else {
         &[Action::CreateUser, Action::PutUserPolicy, Action::CreateAccessKey]
     };
     if !needs.iter().all(|action| cx.rights.on_entities(*action, EntityKind::User)) {
-        return Markup::default();
+        return Html::default();
     }
     let buckets = match bucket.is_empty() && cx.rights.to_list_buckets() {
         true => cx.store.client.bucket_page(SUGGESTIONS_MAX, None).await.unwrap_or_default().0,

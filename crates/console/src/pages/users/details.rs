@@ -12,7 +12,7 @@ use esker_access::{Action, EntityKind};
 use esker_client::grant_in;
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::xml::Element;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const MEMBERS_PER_PAGE: &str = "100";
 
@@ -84,7 +84,7 @@ pub(in crate::pages) async fn policy(cx: &Context<'_>) -> Result<Page> {
     let document = decoded(version.into_child("PolicyVersion").field("Document"));
     if arn.starts_with("arn:aws:iam::aws:") {
         let content = html! {
-            (top(name, "This policy is built in, and can’t be changed.", &Markup::default())) div.card {
+            (top(name, "This policy is built in, and can’t be changed.", &Html::default())) div.card {
                 pre tabindex="0" { (document) }
             }
         };
@@ -122,7 +122,7 @@ pub(in crate::pages) async fn policy(cx: &Context<'_>) -> Result<Page> {
 }
 
 /// A form that is offered only to those who may make its call, which its address names.
-fn form(cx: &Context<'_>, action: &Url, fields: &Markup) -> Markup {
+fn form(cx: &Context<'_>, action: &Url, fields: &Html) -> Html {
     html! { @if is_offered(cx, action) { (cx.form(action, fields)) } }
 }
 
@@ -138,11 +138,11 @@ fn is_offered(cx: &Context<'_>, action: &Url) -> bool {
     Action::parse(&format!("iam:{verb}")).is_none_or(|action| cx.rights.on_entities(action, kind))
 }
 
-fn top(name: &str, lead: &str, actions: &Markup) -> Markup {
+fn top(name: &str, lead: &str, actions: &Html) -> Html {
     html! { nav.crumbs aria-label="Path" { a href="/ui/users" { "Users" } } (view::heading(name, lead, actions)) }
 }
 
-fn deletion(cx: &Context<'_>, action: &Url, noun: &str) -> Markup {
+fn deletion(cx: &Context<'_>, action: &Url, noun: &str) -> Html {
     let fields = html! {
         p { "This can’t be undone. It works once nothing is attached to the " (noun) " any more." }
         div.actions { (view::cancel("delete")) button.primary.danger { "Delete " (noun) } }
@@ -153,11 +153,11 @@ fn deletion(cx: &Context<'_>, action: &Url, noun: &str) -> Markup {
     }
 }
 
-fn row_button(cx: &Context<'_>, action: &Url, (name, value): (&str, &str), label: &str) -> Markup {
+fn row_button(cx: &Context<'_>, action: &Url, (name, value): (&str, &str), label: &str) -> Html {
     form(cx, action, &html! { button name=(name) value=(value) { (label) } })
 }
 
-fn key_list(cx: &Context<'_>, here: &Url, keys: &[Element]) -> Markup {
+fn key_list(cx: &Context<'_>, here: &Url, keys: &[Element]) -> Html {
     html! {
         @if keys.is_empty() { p.body.muted { "No keys yet." } }
         @for key in keys {
@@ -185,7 +185,7 @@ fn key_list(cx: &Context<'_>, here: &Url, keys: &[Element]) -> Markup {
 }
 
 /// The attached and inline policies of a `User` or a `Group`.
-async fn policies(cx: &Context<'_>, here: &Url, kind: &str, whose: &[(&str, &str); 1]) -> Result<Markup> {
+async fn policies(cx: &Context<'_>, here: &Url, kind: &str, whose: &[(&str, &str); 1]) -> Result<Html> {
     let attached =
         cx.store.iam_list(&format!("ListAttached{kind}Policies"), whose, "AttachedPolicies").await?;
     let mut inline = Vec::new();
@@ -264,7 +264,7 @@ fn memberships(
     url: fn(&str) -> Url,
     own: &[Element],
     all: &[Element],
-) -> Markup {
+) -> Html {
     let own: Vec<_> = own.iter().map(|entity| entity.field(field)).collect();
     let others = all.iter().map(|entity| entity.field(field)).filter(|name| !own.contains(name));
     html! {
@@ -286,7 +286,7 @@ fn memberships(
 }
 
 /// Nothing is preselected: the first policy would make an administrator.
-fn chooser(cx: &Context<'_>, action: &Url, field: &str, choices: &[(&str, &str)], label: &str) -> Markup {
+fn chooser(cx: &Context<'_>, action: &Url, field: &str, choices: &[(&str, &str)], label: &str) -> Html {
     let fields = html! {
         div.card-foot.inline {
             select.grow name=(field) required aria-label=(label) {

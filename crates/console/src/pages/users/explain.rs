@@ -8,14 +8,14 @@ use esker_access::Action;
 use esker_s3::request::view::SEPARATOR;
 use esker_s3::xml::Element;
 use esker_types::BucketName;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const S3_ARN: &str = "arn:aws:s3:::";
 
-pub(super) async fn show(cx: &Context<'_>, users: &[Element]) -> Markup {
+pub(super) async fn show(cx: &Context<'_>, users: &[Element]) -> Html {
     let answer = match cx.params.get("who") {
         Some(who) => answer(cx, who).await.unwrap_or_else(|failure| layout::alert(&failure)),
-        None => Markup::default(),
+        None => Html::default(),
     };
     let content = html! {
         div.body.stack {
@@ -56,7 +56,7 @@ pub(crate) fn action_and_resource(params: &Params) -> Result<(String, String)> {
     Ok((action, resource))
 }
 
-async fn answer(cx: &Context<'_>, who: &str) -> Result<Markup> {
+async fn answer(cx: &Context<'_>, who: &str) -> Result<Html> {
     let (action, resource) = action_and_resource(&cx.params)?;
     let bucket = resource
         .strip_prefix(S3_ARN)

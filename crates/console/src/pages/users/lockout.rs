@@ -9,10 +9,10 @@ use crate::view::layout::Page;
 use crate::view::{self, card};
 use esker_access::{Action, EntityKind};
 use esker_client::Leftovers;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The buttons of a user's page, and the notice if the user is disabled.
-pub(super) async fn controls(cx: &Context<'_>, name: &str) -> (Markup, Markup) {
+pub(super) async fn controls(cx: &Context<'_>, name: &str) -> (Html, Html) {
     let is_disabled = cx.store.client.is_disabled(name).await.unwrap_or(false);
     let button = |action, verb, label| {
         html! { @if cx.rights.on_entities(action, EntityKind::User) { (cx.button(&user_url(name).action(verb), label)) } }

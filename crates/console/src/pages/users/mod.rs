@@ -19,7 +19,7 @@ use crate::view::layout::Page;
 use crate::view::{self, card};
 use esker_access::{Action, EntityKind, canned};
 use esker_s3::xml::Element;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The fields that are passed on to IAM.
 const FIELDS: [&str; 9] = [
@@ -140,7 +140,7 @@ pub(crate) fn marker_before(name: &str) -> String {
     last.map(|last| format!("{marker}{last}~")).unwrap_or_default()
 }
 
-fn names(entities: &[Element], field: &'static str, url: fn(&str) -> Url, if_empty: &Markup) -> Markup {
+fn names(entities: &[Element], field: &'static str, url: fn(&str) -> Url, if_empty: &Html) -> Html {
     html! {
         @if entities.is_empty() { (if_empty) } @else {
             div.scroll { table {
@@ -158,7 +158,7 @@ fn names(entities: &[Element], field: &'static str, url: fn(&str) -> Url, if_emp
     }
 }
 
-fn policy_table(policies: &[Element]) -> Markup {
+fn policy_table(policies: &[Element]) -> Html {
     html! {
         div.scroll { table {
             thead { tr { th { "Name" } th.number { "Used by" } } }
@@ -174,11 +174,11 @@ fn policy_table(policies: &[Element]) -> Markup {
     }
 }
 
-fn policy_field(document: &str) -> Markup {
+fn policy_field(document: &str) -> Html {
     html! { label { "Document" textarea name="PolicyDocument" rows="12" required spellcheck="false" { (document) } } }
 }
 
-fn creation(cx: &Context<'_>, action: &str, title: &str, fields: &Markup) -> Markup {
+fn creation(cx: &Context<'_>, action: &str, title: &str, fields: &Html) -> Html {
     view::dialog(
         action,
         title,

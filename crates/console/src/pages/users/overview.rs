@@ -8,12 +8,12 @@ use crate::view::format::time_text;
 use esker_access::canned;
 use esker_client::users::DISABLED;
 use esker_s3::xml::Element;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Most keys of one user whose last use is looked up.
 const KEYS_MAX: usize = 5;
 
-pub(super) async fn table(cx: &Context<'_>, users: &[Element]) -> Markup {
+pub(super) async fn table(cx: &Context<'_>, users: &[Element]) -> Html {
     let rows = for_each(users, |user| row(cx, user)).await;
     html! {
         table {
@@ -23,7 +23,7 @@ pub(super) async fn table(cx: &Context<'_>, users: &[Element]) -> Markup {
     }
 }
 
-async fn row(cx: &Context<'_>, user: &Element) -> Markup {
+async fn row(cx: &Context<'_>, user: &Element) -> Html {
     let name = user.field("UserName");
     let (access, used) = (access(cx, name).await, last_use(cx, name).await);
     html! {
@@ -61,7 +61,7 @@ async fn access(cx: &Context<'_>, user: &str) -> Result<Vec<String>> {
     Ok(access)
 }
 
-async fn last_use(cx: &Context<'_>, user: &str) -> Result<Markup> {
+async fn last_use(cx: &Context<'_>, user: &str) -> Result<Html> {
     let keys = cx.store.iam_list("ListAccessKeys", &[("UserName", user)], "AccessKeyMetadata").await?;
     if keys.is_empty() || keys.len() > KEYS_MAX {
         return Ok(html! { @if keys.is_empty() { "No key" } @else { (keys.len()) " keys" } });

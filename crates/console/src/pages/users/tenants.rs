@@ -5,12 +5,12 @@ use crate::context::Context;
 use crate::view::format::{bytes, count, plural, time};
 use crate::view::{Tone, badge, card};
 use esker_client::api::Second;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Most suspended users that are named.
 const SUSPENDED_MAX: usize = 25;
 
-pub(super) async fn ldap(cx: &Context<'_>) -> Markup {
+pub(super) async fn ldap(cx: &Context<'_>) -> Html {
     let status = cx.store.client.ldap_status().await.ok();
     let Some(status) = status.filter(|it| it.url.is_some() || !it.users.is_empty()) else { return html! {} };
     let suspended: Vec<_> =
@@ -35,7 +35,7 @@ pub(super) async fn ldap(cx: &Context<'_>) -> Markup {
     card("Directory", html! { span.muted { (linked) ", " (stopped) " suspended" } }, &content)
 }
 
-pub(super) async fn limits(cx: &Context<'_>) -> Markup {
+pub(super) async fn limits(cx: &Context<'_>) -> Html {
     let list = cx.store.client.limits(None).await.ok();
     let Some(list) = list.filter(|list| !list.limits.is_empty()) else { return html! {} };
     let amount = |amount: Option<u64>, show: fn(u64) -> String| amount.map_or_else(|| "Any".to_owned(), show);
