@@ -25,6 +25,9 @@ mod temporary;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use esker_cli::terminal::{failure, run_brief};
+// Cargo would report it as unused, although tests need it for the features that it selects.
+#[cfg(test)]
+use esker_dev_features as _;
 use esker_env::OsDisk;
 use esker_node::open_stores::Words;
 use esker_node::{clock, rejoin, start_error};
