@@ -11,6 +11,7 @@ const LIBRARIES: [(&str, LevelFilter); 6] = [
     ("fjall", LevelFilter::WARN),
     ("lsm_tree", LevelFilter::WARN),
     // With many cores or disks, it advises a larger cache for every keyspace at every start, which no setting offers.
+    // This also hides its only other warning, "Version GC failed".
     ("lsm_tree::tree", LevelFilter::ERROR),
     ("sled", LevelFilter::WARN),
     ("ldap3", LevelFilter::ERROR),
