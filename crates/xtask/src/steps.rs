@@ -392,7 +392,7 @@ fn end_to_end_guides(context: &Context<'_>, part: Part) -> Result<(), TaskError>
     let names = match context.length {
         Length::Short => GUIDES_SAMPLE.to_vec(),
         Length::Long => {
-            need(&[("prometheus", "--version", "prometheus")])?;
+            need(&[("haproxy", "-v", "haproxy"), ("prometheus", "--version", "prometheus")])?;
             vec![GUIDES]
         }
     };

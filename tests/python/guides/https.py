@@ -1,4 +1,4 @@
-"""A store gets a certificate of a private CA, renews it while it runs, and moves behind a proxy."""
+"""A store gets a certificate of a private CA, renews it while it runs, and moves behind HAProxy."""
 
 import json
 import shutil
@@ -10,7 +10,7 @@ KEYS = {"ACCESS": "guideroot", "SECRET": "guide-root-secret"}
 
 
 def follow(guide: Guide) -> None:
-    server, client = guide.machine(), guide.machine(2)
+    server, client = guide.machine(), guide.machine(3)
     server.serve()
     server.do("aws s3 mb s3://notes; echo hello | aws s3 cp - s3://notes/a.txt")
     server.stop()
@@ -52,17 +52,34 @@ def renew(server: Machine, client: Machine) -> None:
     assert client.do("aws s3 cp s3://notes/a.txt -") == "hello\n"
 
 
-def behind_a_proxy(server: Machine, proxy: Machine) -> None:
-    """curl sends what the proxy would. A policy admits only HTTPS requests of one client."""
-    condition = {"Bool": {"aws:SecureTransport": "true"}, "IpAddress": {"aws:SourceIp": "10.0.0.3/32"}}
-    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::notes/*", "Condition": condition}
-    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
-    proxy.do(f"aws s3api put-bucket-policy --bucket notes --policy '{policy}'")
+def behind_a_proxy(server: Machine, client: Machine) -> None:
+    proxy, stranger = server.guide.machine(2), server.guide.machine(4)
     server.stop()
     server.start("--trusted-proxies")
     server.await_log()
-    request = "curl -sS http://10.0.0.1:9000/notes/a.txt -H 'Host: s3.example.com' -H 'X-Forwarded-For: 10.0.0.3'"
-    forwarded = f"{request} -H 'X-Forwarded-Proto: https'"
-    assert proxy.do(forwarded) == "hello\n"
-    assert "AccessDenied" in proxy.do(request)
-    assert "AccessDenied" in server.do(forwarded)
+    proxy.path("/etc/haproxy/s3.pem").write_text("".join(server.path(f"/etc/esker/{name}.pem").read_text() for name in ["chain", "key"]))
+    proxy.path("haproxy.cfg").write_text(proxy.guide.block("listen s3", "haproxy"))
+    proxy.do("haproxy -c -f haproxy.cfg")
+    proxy.launch("haproxy -db -f haproxy.cfg")
+    shutil.copy(server.path("ca.pem"), stranger.path("ca.pem"))
+    for machine in [client, stranger]:
+        machine.do(f"sed -i 's/.* s3.example.com$/{proxy.address} s3.example.com/' /etc/hosts")
+
+    # Signatures cover the host, the path and the query.
+    client.export(AWS_ENDPOINT_URL="https://s3.example.com")
+    client.await_output("curl -sS $AWS_ENDPOINT_URL", "AccessDenied")
+    client.do("echo proxied | aws s3 cp - 's3://notes/a b//c+d.txt'")
+    assert "c+d.txt" in client.do("aws s3 ls 's3://notes/a b//'")
+    assert client.do("""curl -sS "$(aws s3 presign 's3://notes/a b//c+d.txt')" """) == "proxied\n"
+
+    # The policy admits only HTTPS requests of the client.
+    condition = {"Bool": {"aws:SecureTransport": "true"}, "IpAddress": {"aws:SourceIp": f"{client.address}/32"}}
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::notes/*", "Condition": condition}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    client.do(f"aws s3api put-bucket-policy --bucket notes --policy '{policy}'")
+    proxied, direct = "curl -sS --cacert ca.pem https://s3.example.com/notes/a.txt", f"curl -sS http://{server.address}:9000/notes/a.txt"
+    forged = f"-H 'X-Forwarded-For: {client.address}' -H 'X-Forwarded-Proto: https'"
+    assert client.do(proxied) == "hello\n"
+    assert client.do(f"{proxied} -H 'X-Forwarded-For: {stranger.address}' -H 'X-Forwarded-Proto: http'") == "hello\n"
+    assert "AccessDenied" in stranger.do(f"{proxied} {forged}")
+    assert "AccessDenied" in client.do(f"{direct} {forged}")
