@@ -23,12 +23,12 @@ Replacements = Mapping[str, str]
 
 
 class Guide:
-    """It fails if a block of commands was never run."""
+    """It fails if a block was never used, whether it has commands, settings or output."""
 
     def __init__(self, page: str) -> None:
         self.page, self.machines = page, list["Machine"]()
         self.blocks = code_blocks(page, "sh")
-        self.unused = set(self.blocks)
+        self.unused = set(code_blocks(page, r"\w*"))
 
     def __enter__(self) -> Self:
         return self
@@ -36,18 +36,18 @@ class Guide:
     def __exit__(self, failure: object, *_: object) -> None:
         for machine in self.machines if failure else []:
             print(f"--- the last lines of {machine.address} ---", *machine.log().splitlines()[-15:], sep="\n", file=sys.stderr)
-        assert failure or not self.unused, f"never run: {self.unused}"
+        assert failure or not self.unused, f"never used: {self.unused}"
 
     def block(self, marker: str, language: str = "sh") -> str:
         """The one block of that language that contains the marker."""
         found = {block for block in code_blocks(self.page, language) if marker in block}
         assert len(found) == 1, f"{self.page} has {len(found)} blocks with {marker!r}"
+        self.unused -= found
         return found.pop()
 
     def commands(self, marker: str, replace: Replacements | None) -> str:
         """The same, with what the reader has to fill in."""
         block = self.block(marker)
-        self.unused.discard(block)
         for placeholder, value in (replace or {}).items():
             assert placeholder in block, f"no {placeholder!r} in {block}"
             block = block.replace(placeholder, value)

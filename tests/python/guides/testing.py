@@ -4,11 +4,13 @@ import json
 import re
 
 from guides import Guide
+from peers import code_blocks
 
 PAGE = "testing.md"
 
 
 def follow(guide: Guide) -> None:
+    guide.unused -= set(code_blocks(PAGE, "python"))
     laptop = guide.machine()
     laptop.do("export TMPDIR=/srv")
     laptop.start("--temporary")
