@@ -14,7 +14,7 @@ import boto3
 from botocore.config import Config
 from common import CONFIG, client, fails, policy_of, resolve
 from console_client import ROOT, Client
-from peers import code_blocks, own_port, run, running
+from peers import code_blocks, inline_code, own_port, run, running
 from stores import Store, eventually
 
 PAGE = "access-logs.md"
@@ -94,7 +94,7 @@ def guide() -> None:
     assert only_line(operation="ESKER.TEST.LOGGING")["object"] in printed, printed
     line = only_line(id=id_of(s3.put_object(Bucket="photos", Key="cat", Body=b"meow")))
     assert (line["operation"], line["key"], line["size"]) == ("REST.PUT.OBJECT", "cat", "4") and line["object"].startswith("photos/"), line
-    run(["sh", "-ec", "esker bucket logging remove photos"], SHELL)
+    run(["sh", "-ec", inline_code(PAGE, "logging remove")], SHELL)
     assert "LoggingEnabled" not in s3.get_bucket_logging(Bucket="photos")
 
 

@@ -15,7 +15,7 @@ from threading import Event, Thread
 from typing import Any
 
 from console_client import Client
-from peers import ROOT_KEYS, Finished, code_blocks, own_port, run, running
+from peers import ROOT_KEYS, Finished, code_blocks, inline_code, own_port, run, running
 from stores import CA_FILE, TLS_FILES, Headers, Reply, Store, eventually
 from vault import VARIABLES, Vault, unsealed_vault
 
@@ -165,6 +165,12 @@ def guide(vault: Vault) -> None:
     assert_absent("esker-data/**/*", TEXT, plain, base64.b64decode(plain))
     assert_absent("esker.log", plain, Path("secret-id").read_bytes(), b"hvs.")
     assert_absent("key-ring", plain)
+
+    # The escrow stands in for a ring from before Vault.
+    Path("key-ring").write_bytes(Path("escrow-2027").read_bytes())
+    run(["sh", "-ec", inline_code("key-service.md", "key wrap")], shell | login(vault, "token", vault.root, "operator"))
+    assert "2027: ok" in as_operator(vault, "check wrapped-ring").output
+    assert_absent("wrapped-ring", plain)
 
 
 @contextmanager

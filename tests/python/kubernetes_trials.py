@@ -32,6 +32,7 @@ from kubernetes_cluster import (
     sh,
     write,
 )
+from peers import inline_code
 
 PAGE = (REPOSITORY / "docs/kubernetes.md").read_text(encoding="utf-8")
 IMAGE = "registry.example.com/esker"
@@ -53,6 +54,11 @@ def documented(text: str) -> str:
     """The page's one command that contains the text."""
     [found] = [line for line in block(text).replace("\\\n", "").splitlines() if text in line]
     return found
+
+
+def mentioned(text: str) -> str:
+    """The page's one command within a sentence that contains the text. Those of Esker run in a pod."""
+    return re.sub("^esker", EXEC, inline_code("kubernetes.md", text))
 
 
 def get(what: str) -> Any:
@@ -253,7 +259,7 @@ def resize() -> None:
     refused("helm upgrade esker deploy/helm/esker --set settings.access_log=on", "esker-shrink", "shrinkTo=1")
     refused(f"{UPGRADE} --set nodes=1,shrinkTo=1", "esker-shrink", "nowhere to go")
     with load.during("shrinking to one node"):
-        sh(f"{EXEC} admin cluster set --replicas 1 --voters 1; {EXEC} admin upgrade check --wait")
+        sh(f"{mentioned('cluster set')}; {mentioned('upgrade check')}")
         sh(f"{UPGRADE} --set nodes=1,shrinkTo=1")
         await_whole(1)
     with step("stopping and starting with kubectl scale"):
@@ -270,9 +276,9 @@ def resize() -> None:
         await_whole(5)
         load.put("large", 9 << 20)
     refused("helm rollback esker 1", "esker-keep", "shrinkTo=3")
-    history = json.loads(sh("helm history esker --output json"))
+    history = json.loads(sh(mentioned("helm history") + " --output json"))
     [deployed] = [entry["revision"] for entry in history if entry["status"] == "deployed"]
-    sh(f"helm rollback esker {deployed}")
+    sh(mentioned("rollback esker").replace("N", str(deployed)))
     with load.during("shrinking from five nodes to three"):
         sh(documented("shrinkTo=3"))
         await_whole(3)
@@ -319,7 +325,7 @@ def back_up() -> None:
     claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"}, "spec": spec}
     sh("kubectl create -f -", json.dumps(claim))
     sh(f"{UPGRADE} --values - --set backup.bucket=,backup.endpoint=,backup.claim=backups", block("schedule:"))
-    sh("kubectl create job --from=cronjob/esker-backup first")
+    sh(mentioned("create job"))
     eventually("the backup is done", lambda: get("job first")["status"].get("succeeded"))
     assert any((STATE / "volumes" / get("pvc backups")["spec"]["volumeName"] / "esker").iterdir())
 
@@ -338,8 +344,8 @@ def disks() -> None:
     eventually("the object is coded", lambda: any(code["bytes"] >= 8 << 20 for code in erasure()["codes"]))
     refused(f"{UPGRADE} --set nodes=1", "esker-shrink", "shrinkTo=1")
     with load.during("replacing a volume"):
-        sh("kubectl delete pvc data-2-esker-1 --wait=false; kubectl delete pod esker-1")
-        eventually("the disk is replaced", lambda: sh(f"{EXEC} admin disk replace esker-1.esker-nodes:9100/data-2"))
+        sh(mentioned("delete pvc").replace("data-3", "data-2") + "; kubectl delete pod esker-1")
+        eventually("the disk is replaced", lambda: sh(mentioned("disk replace").replace("data-3", "data-2")))
         await_whole(3, 2)
     await_record()
     with load.during("adding index volumes"):

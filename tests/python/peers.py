@@ -19,6 +19,7 @@ from typing import Any
 
 from stores import CA_FILE, TLS_FILES, Store, eventually
 
+DOCS = Path(__file__).resolve().parents[2] / "docs"
 ROOT_KEYS = ("sourceroot", "source-root-secret")
 KMS_KEY = "source-key"
 NO_CALLS_HOME = {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", "AWS_EC2_METADATA_DISABLED": "true"}
@@ -48,9 +49,17 @@ def run(command: list[str], variables: Mapping[str, str], code: int | None = 0, 
 
 def code_blocks(page: str, language: str, section: str = "") -> list[str]:
     """The examples of a page in docs/, or of one of its sections."""
-    text = (Path(__file__).resolve().parents[2] / "docs" / page).read_text(encoding="utf-8")
+    text = (DOCS / page).read_text(encoding="utf-8")
     text = text.split(f"\n## {section}\n")[1].split("\n## ")[0] if section else text
     return [dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```", text, re.MULTILINE | re.DOTALL)]
+
+
+def inline_code(page: str, marker: str) -> str:
+    """The one command with this marker in the sentences and tables of a page in docs/."""
+    text = re.sub(r"```.*?```", "", (DOCS / page).read_text(encoding="utf-8"), flags=re.DOTALL)
+    found = {code for code in re.findall(r"`(.*?)`", text.replace("\n", " ")) if marker in code}
+    assert len(found) == 1, f"{page} has {len(found)} inline commands with {marker!r}"
+    return found.pop()
 
 
 class Mc:

@@ -4,6 +4,7 @@ from guides import Guide, Machine
 from guides.backup import OBJECTS, VERSIONS
 from guides.ransomware import printed_keys, signed
 from guides.undo import contents, upload
+from peers import inline_code
 
 PAGE = "guides/mirror.md"
 NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
@@ -48,6 +49,7 @@ def follow(guide: Guide) -> None:
 
     source.destroy()
     standby.run("mirror promote", typed="y\n")
+    standby.do(inline_code(PAGE, "lifecycle resume"))
     assert "check.txt" in standby.run("echo promoted")
     standby.do(write)
     assert contents(standby) == OBJECTS | {"later.txt": "later", "check.txt": "promoted\n", "app.txt": "app\n"}

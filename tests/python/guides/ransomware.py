@@ -4,6 +4,7 @@ import re
 
 from guides import Guide, Machine
 from guides.undo import contents, upload
+from peers import inline_code
 
 PAGE = "guides/ransomware.md"
 GOOD = {"report.txt": "good report", "2025/large.txt": "large " * 100_000}
@@ -63,7 +64,7 @@ def follow(guide: Guide) -> None:
     start(store)
     assert "403" in store.do(signed(old_root, READ), 1)
     assert stranger["AWS_ACCESS_KEY_ID"] in store.run("esker export")
-    store.do("esker user remove stranger")
+    store.do(inline_code(PAGE, "user remove").replace("NAME", "stranger"))
     assert "403" in store.do(signed(stranger, READ), 1)
 
     assert snapshot in store.run("snapshot list")
@@ -76,6 +77,7 @@ def follow(guide: Guide) -> None:
         assert "download failed" in store.do(signed(keys, READ), 1)
     assert store.do(signed(printed_keys(renewed), READ)) == "good report"
     assert "every" in store.do("esker snapshot list photos").lower()
+    store.do(inline_code(PAGE, "lifecycle resume"))
     store.destroy()
     replace_keys_of_a_cluster(guide)
 

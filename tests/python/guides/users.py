@@ -3,6 +3,7 @@
 import re
 
 from guides import Guide, Machine
+from peers import inline_code
 
 PAGE = "guides/users.md"
 
@@ -34,7 +35,7 @@ def follow(guide: Guide) -> None:
     admin.run("key disable", {"OLD_KEY": old[0]})
     assert "InvalidAccessKeyId" in admin.do(curl(old))
     assert "InvalidAccessKeyId" in admin.do(link)
-    admin.do(f"esker key enable {old[0]}")
+    admin.do(inline_code(PAGE, "key enable").replace("OLD_KEY", old[0]))
     assert admin.do(curl(old)) == "meow\n"
     admin.run("key remove", {"OLD_KEY": old[0]}, typed="y\n")
     assert "InvalidAccessKeyId" in admin.do(curl(old))
@@ -58,5 +59,5 @@ def group(admin: Machine) -> None:
     assert "AccessDenied" in admin.do(curl(anna, "invoices"))
     admin.run("user disable")
     assert "AccessDenied" in admin.do(curl(anna))
-    admin.do("esker user enable anna")
+    admin.do(inline_code(PAGE, "user enable"))
     assert admin.do(curl(anna)) == "meow\n"
