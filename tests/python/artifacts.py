@@ -1,7 +1,7 @@
 """Installs each file of a release as a user would, and runs the README's commands against it.
 
 Takes the release's folder, its version and architectures; `cargo xtask dist --check` passes them. Everything runs outside the
-checkout and without Rust. Another architecture than this machine's runs under qemu.
+checkout and without Rust. Another architecture than this machine's runs under qemu. The commands come from docs/start/install.md.
 """
 
 import contextlib
@@ -23,10 +23,12 @@ import urllib.request
 from pathlib import Path
 
 from common import client
+from peers import inline_code
 
 ARTIFACTS, VERSION, ARCHITECTURES = Path(sys.argv[1]).resolve(), sys.argv[2], sys.argv[3:]
 HELM, DEBIAN = os.environ["ESKER_HELM"], os.environ["DEBIAN_IMAGE"]
 README = Path(__file__).resolve().with_name("readme.py")
+PAGE = "start/install.md"
 GLIBC = (2, 28)
 DEBIAN_NAMES = {"x86_64": "amd64", "aarch64": "arm64"}
 ACCESS_KEY, SECRET_KEY = "release-check", os.urandom(16).hex()
@@ -50,7 +52,7 @@ def isolate():
     """Leaves only the programs that the checks use on the PATH, and none of the caller's settings but Docker's."""
     tools = Path("tools").resolve()
     tools.mkdir()
-    names = ["date", "docker", "gzip", "readelf", "sha256sum", "skopeo", "sleep", "tar"]
+    names = ["date", "docker", "gzip", "install", "readelf", "sha256sum", "skopeo", "sleep", "tar"]
     for name in names + [f"qemu-{name}-static" for name in ARCHITECTURES if name != platform.machine()]:
         (tools / name).symlink_to(shutil.which(name))
     docker = {name: value for name, value in os.environ.items() if name.startswith("DOCKER_")}
@@ -132,13 +134,22 @@ class Build:
     def __init__(self, architecture: str):
         self.architecture = architecture
         self.stem = f"esker-{VERSION}-linux-{architecture}"
-        self.binary = Path(self.stem, "esker").resolve()
+        self.home = Path(architecture).resolve()
+        self.home.mkdir()
+        self.binary = self.home / self.stem / "esker"
         self.emulator, self.mounts = [], []
         if architecture != platform.machine():
             qemu, libraries = os.path.realpath(shutil.which(f"qemu-{architecture}-static")), f"/usr/{architecture}-linux-gnu"
             self.emulator = [qemu, "-L", libraries]
             self.mounts = [f"--volume={path}:{path}:ro" for path in (qemu, libraries)]
         self.esker = [*self.emulator, self.binary]
+
+    def documented(self, marker: str, file: Path, version: str) -> str:
+        """The page's command that installs this file from the current directory. Each format spells the version its own way."""
+        command = inline_code(PAGE, marker).replace("VERSION", version).replace("ARCH", self.architecture)
+        assert file.name in command, f"{PAGE} does not name {file.name}: {command}"
+        (self.home / file.name).symlink_to(file)
+        return command.replace("sudo ", "")
 
     def walk_through(self, esker: list, binary: Path, licences: Path):
         assert binary.read_bytes() == self.binary.read_bytes(), "the binary differs from the tarball's"
@@ -154,9 +165,13 @@ class Build:
         self.walk_through(["docker", "exec", name, *emulator, "/usr/bin/esker"], copy_from(name, "/usr/bin/esker"), licences)
 
     def tarball(self):
-        run("tar", "-xf", artifact(f"{self.stem}.tar.gz"))
-        with process(self.esker):
-            self.walk_through(self.esker, self.binary, self.binary.with_name("THIRD-PARTY-LICENSES"))
+        command, folder = self.documented("tar -xf", artifact(f"{self.stem}.tar.gz"), VERSION), self.home / "bin"
+        assert command.endswith(" /usr/local/bin"), f"this could install outside the scratch folder: {command}"
+        folder.mkdir()
+        run(command.replace("/usr/local/bin", "bin"), shell=True, cwd=self.home)
+        esker = [*self.emulator, folder / "esker"]
+        with process(esker):
+            self.walk_through(esker, esker[-1], self.binary.with_name("THIRD-PARTY-LICENSES"))
 
     def glibc(self):
         elf = run("readelf", "--wide", "--dynamic", "--version-info", self.binary)
@@ -171,7 +186,9 @@ class Build:
         run(sys.executable, "-m", "venv", venv)
         folder = venv / "foreign" if self.emulator else venv
         options = ["--platform", tag, "--no-deps", "--target", folder] if self.emulator else []
-        run(venv / "bin/pip", "install", "--no-index", *options, artifact(f"*-py3-none-{tag}.whl"))
+        wheel = artifact(f"*-py3-none-{tag}.whl")
+        pip, *arguments = self.documented(".whl", wheel, wheel.name.split("-")[1]).split()
+        run(venv / "bin" / pip, *arguments, "--no-index", *options, cwd=self.home)
         esker = [*self.emulator, folder / "bin/esker"]
         with process(esker):
             self.walk_through(esker, esker[-1], next(folder.rglob("THIRD-PARTY-LICENSES")))
@@ -179,14 +196,18 @@ class Build:
     def package(self):
         """Starts the server with the package's user, settings and command."""
         package = artifact(f"esker_*_{DEBIAN_NAMES[self.architecture]}.deb")
+        if self.emulator:
+            install = f"dpkg --install --force-architecture --force-depends {package.name}"
+        else:
+            install = self.documented(".deb", package, package.name.split("_")[1])
         script = f"""
-            dpkg --install {"--force-architecture --force-depends" if self.emulator else ""} /esker.deb
+            {install}
             test -s /usr/share/man/man1/esker-server.1.gz
             install -d -o esker /var/lib/esker
             sed -i s/127.0.0.1/0.0.0.0/ /etc/esker/esker.toml
             exec runuser -u esker -- "$@" $(sed -n s/^ExecStart=//p /lib/systemd/system/esker.service)
         """
-        with container(*self.mounts, f"--volume={package}:/esker.deb:ro", DEBIAN, "sh", "-ec", script, "sh", *self.emulator) as name:
+        with container(*self.mounts, f"--volume={package}:/{package.name}:ro", DEBIAN, "sh", "-ec", script, "sh", *self.emulator) as name:
             self.walk_through_container(name, self.emulator)
 
     def image(self):
@@ -200,6 +221,9 @@ class Build:
         start = [self.mounts[0], "--no-healthcheck", "--entrypoint", *qemu, image, "/usr/bin/esker"] if qemu else [image]
         try:
             assert inspect(image)["Architecture"] == DEBIAN_NAMES[self.architecture]
+            if not qemu:
+                command = [image if word == "esker" else word for word in inline_code(PAGE, "docker run").split()]
+                assert run(*command) == run(*self.esker, "--version")
             with container("--read-only", "--cap-drop=ALL", *start, *SERVER) as name:
                 self.walk_through_container(name, qemu)
                 run("docker", "exec", name, *qemu, *inspect(image)["Config"]["Healthcheck"]["Test"][1:])
