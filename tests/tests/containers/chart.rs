@@ -1,6 +1,7 @@
 //! What the Helm chart is rendered to, and what it refuses.
 
 use e2e::kubernetes::{Chart, Manifests, lint, render_all};
+use e2e::server::scratch_dir;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -163,16 +164,23 @@ fn volumes_are_data_directories_of_one_node_unless_each_is_to_be_a_node() {
 
 #[test]
 fn index_volumes_have_their_own_class_and_size_and_go_with_a_pod_that_is_removed() {
-    let chart = Chart::new("esker").values(&deploy("helm/esker/ci/index-disks-values.yaml"));
-    let manifests = chart.set(&["shrinkTo=3"]).render();
+    let (_, section) = include_str!("../../../docs/kubernetes.md").split_once("### Index disks").unwrap();
+    let values = section.split("```").nth(1).and_then(|block| block.strip_prefix("yaml\n"));
+    let folder = scratch_dir();
+    let file = folder.path().join("values.yaml");
+    std::fs::write(&file, values.expect("the section's first block has values")).unwrap();
+    let manifests = Chart::new("esker").values(&file).set(&["shrinkTo=3"]).render();
     let set = &manifests.set()["spec"];
     let node = &set["template"]["spec"]["containers"][0];
     let env = node["env"].as_array().expect("a list");
-    for (name, value) in [("ESKER_DISK", "/data,/data-2"), ("ESKER_INDEX_DISK", "/index,/index-2")] {
+    let disks =
+        "/data,/data-2,/data-3,/data-4,/data-5,/data-6,/data-7,/data-8,/data-9,/data-10,/data-11,/data-12";
+    for (name, value) in [("ESKER_DISK", disks), ("ESKER_INDEX_DISK", "/index,/index-2")] {
         assert!(env.contains(&json!({ "name": name, "value": value })), "{env:?}");
     }
-    assert_eq!(names(&node["volumeMounts"]), ["data", "data-2", "index", "index-2"]);
-    for (at, name, class, size) in [(1, "data-2", "local-hdd", "16Ti"), (3, "index-2", "local-ssd", "200Gi")]
+    assert_eq!(set["replicas"], 3);
+    assert_eq!(names(&node["volumeMounts"])[11..], ["data-12", "index", "index-2"]);
+    for (at, name, class, size) in [(1, "data-2", "local-hdd", "18Ti"), (13, "index-2", "local-ssd", "800Gi")]
     {
         let claim = &set["volumeClaimTemplates"][at];
         assert_eq!(claim["metadata"]["name"], name);
