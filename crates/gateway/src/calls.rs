@@ -173,7 +173,7 @@ impl Calls {
         intended(head.query.as_bytes(), name);
         if !head.headers.contains_key(header::AUTHORIZATION) && arrival.actor().is_none() {
             let call = read_unsigned(&head, body, name).await?;
-            understood(&call, name);
+            understood(core, &call, name);
             return self.answer_stranger(arrival, call, id).await;
         }
         let busy = |message: &str| ApiError::new(ErrorCode::ServiceUnavailable, message);
@@ -194,7 +194,7 @@ impl Calls {
                 throttle.mfa_code(&signed.caller.principal.user_id()).map_err(|error| refusal(&error))?;
             }
         }
-        understood(&call, name);
+        understood(core, &call, name);
         if UNSIGNED.contains(&call.action()) {
             // Some clients sign it all the same. A slow provider must not take the room of other calls.
             drop(room);
@@ -235,7 +235,11 @@ impl Calls {
             }
         });
         match updated.await.unwrap_or_else(|error| Err(refusal(&error))) {
-            Ok(document) => Ok(document),
+            Ok(document) => {
+                // An imported key was unknown when the call arrived.
+                observer::audited(|notes| notes.resource = call.subjects(|_| true));
+                Ok(document)
+            }
             Err(error) => Err(explain(error).await),
         }
     }
@@ -344,10 +348,12 @@ fn intended(form: &[u8], name: &mut &'static str) {
     }
 }
 
-fn understood(call: &Call, name: &mut &'static str) {
+fn understood(core: &Core, call: &Call, name: &mut &'static str) {
     *name = call.action().text();
     request_trace::understood(name, None);
-    observer::audited(|notes| notes.resource = call.subjects());
+    observer::audited(|notes| {
+        notes.resource = call.subjects(|id| core.identities.latest().access_key(id).is_some());
+    });
 }
 
 fn decide(

@@ -89,11 +89,15 @@ impl Call {
         Call { ldap_user: Some(user), ..self }
     }
 
-    /// The parameters that name what it is about and how far it reaches, for the audit log. None of them is secret.
-    pub fn subjects(&self) -> Option<String> {
+    /// The parameters that name what it is about and how far it reaches, for the audit log. An `AccessKeyId` is left out
+    /// unless `is_key` knows it, since it may be a secret given by mistake.
+    pub fn subjects(&self, is_key: impl Fn(&str) -> bool) -> Option<String> {
         const NAMES: &str = "AccountName Name UserName GroupName RoleName RoleArn RoleSessionName PolicyName PolicyArn \
                              AccessKeyId Url OpenIDConnectProviderArn VirtualMFADeviceName SerialNumber Cascade";
-        let named = |name| self.inputs.get(name).map(|value| format!("{name}={value:.256}"));
+        let named = |name| {
+            let value = self.inputs.get(name).filter(|value| name != "AccessKeyId" || is_key(value))?;
+            Some(format!("{name}={value:.256}"))
+        };
         NAMES.split(' ').filter_map(named).reduce(|all, next| format!("{all} {next}"))
     }
 
@@ -215,7 +219,7 @@ mod tests {
     #[test]
     fn the_audit_log_shows_that_a_removal_cascades() {
         let call = Call::parse(b"Action=DeleteUser&UserName=anna&Cascade=true").expect("a call");
-        assert_eq!(call.subjects().as_deref(), Some("UserName=anna Cascade=true"));
+        assert_eq!(call.subjects(|_| true).as_deref(), Some("UserName=anna Cascade=true"));
     }
 
     #[test]

@@ -100,6 +100,27 @@ fn imported_keys_sign_in_every_way_and_no_log_has_their_secret() {
     assert!(!printed.contains(SECRET) && !printed.contains(&encode(SECRET)), "{printed}");
 }
 
+#[test]
+fn no_log_has_a_secret_that_was_given_as_an_access_key_id() {
+    let mut server = start(Options::default().args(&["--audit-log", "-", "--access-log", "--log", "debug"]));
+    add_key(&server, "anna --access-key-id app").success();
+    let iam =
+        |form: &str| call(&server, Signer::root(&server), Request::new("POST", "/").body(form.to_owned()));
+    for (action, status) in [
+        ("DeleteAccessKey&UserName=anna", 404),
+        ("UpdateAccessKey&UserName=anna&Status=Inactive", 404),
+        ("GetAccessKeyLastUsed", 404),
+        ("ImportAccessKey&UserName=anna&SecretAccessKey=app", 400),
+    ] {
+        iam(&format!("Action={action}&AccessKeyId=a-pasted-secret")).expect_status(status);
+    }
+    iam("Action=DeleteAccessKey&UserName=nobody&AccessKeyId=app").expect_status(404);
+    server.sigterm_and_wait();
+    let logs = server.logs();
+    assert!(logs.contains("UserName=nobody AccessKeyId=app"), "a refusal names a key that exists: {logs}");
+    assert!(!logs.contains("a-pasted-secret"), "{logs}");
+}
+
 // access 5, 67
 #[test]
 fn a_key_arrives_disabled_and_limited_and_a_repetition_changes_nothing() {

@@ -59,16 +59,16 @@ pub(crate) fn delete(request: &Request<'_>) -> Result<Reply, ApiError> {
 fn own_key<'a>(request: &Request<'a>) -> Result<&'a AccessKey, ApiError> {
     let (user, id) = (request.entity()?, request.inputs.required("AccessKeyId")?);
     let key = request.directory().access_key(id).filter(|key| *key.user() == user.id);
-    key.ok_or_else(|| no_such_key(id))
+    key.ok_or_else(no_such_key)
 }
 
-fn no_such_key(id: &str) -> ApiError {
-    ApiError::new(ErrorCode::NoSuchEntity, format!("The Access Key with id {id} cannot be found."))
+/// Logs record the message, so it doesn't repeat the id, which may be a secret given by mistake.
+fn no_such_key() -> ApiError {
+    ApiError::new(ErrorCode::NoSuchEntity, "The Access Key with that id cannot be found.")
 }
 
 pub(crate) fn last_used(request: &Request<'_>) -> Result<Reply, ApiError> {
-    let user =
-        request.entity().map_err(|_| no_such_key(request.inputs.get("AccessKeyId").unwrap_or_default()))?;
+    let user = request.entity().map_err(|_| no_such_key())?;
     let used = match &own_key(request)?.row.used {
         Some(used) => vec![
             time("LastUsedDate", used.at),
