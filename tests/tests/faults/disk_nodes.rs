@@ -54,6 +54,21 @@ fn await_failed(trial: &Trial, disk: usize) -> String {
     reason
 }
 
+/// The first status that lists a disk as failed must not count it, although its node has hardly been silent.
+fn check_first_report(trial: &Trial, disk: usize) {
+    let address = trial.cluster.node(0).disk_address(disk);
+    trial.cluster.await_status(0, "the disk is listed as failed", PATIENCE * 2, |status| {
+        let (disk, redundancy) = (listed(status, &address), &status.value()["redundancy"]);
+        if disk["state"] != "failed" || redundancy.is_null() {
+            return Err(status.to_string());
+        }
+        let is_placed = status.active(&address).is_some_and(|node| node.placement_groups > 0);
+        let margin = redundancy.get("without_outage").expect("a margin, or null if writes fail");
+        assert!(!is_placed || margin.is_null() || margin["disks"] == 0, "{status}");
+        Ok(())
+    });
+}
+
 /// Awaits that a disk is in at least one placement group, or in none.
 fn await_placed(trial: &Trial, disk: usize, is_placed: bool) {
     let address = trial.cluster.node(0).disk_address(disk);
@@ -112,6 +127,7 @@ fn each_of_four_disks_is_destroyed_in_turn_and_replaced_without_a_restart() {
         } else {
             image.shut_down();
         }
+        check_first_report(&trial, disk);
         gaps.push(trial.gap_since(failed));
         await_failed(&trial, disk);
         // The others are replaced while their data is still being rebuilt.

@@ -106,6 +106,16 @@ pub(super) fn complete(view: &ClusterView, mut disks: Vec<ServerDisk>) -> Vec<Se
     disks
 }
 
+/// Marks the nodes of absent and starting disks as unreachable. Until they have been silent for long enough, they would count as
+/// copies. A node that nobody has asked yet stays unknown.
+pub(super) fn mark_unreachable(status: &mut Status) {
+    for disk in status.disks.iter().filter(|disk| is_absent(disk) || disk.state == ServerDiskState::Starting)
+    {
+        let nodes = status.nodes.iter_mut().filter(|node| disk.node.as_ref() == Some(&node.id));
+        nodes.for_each(|node| node.reachable = node.reachable.and(Some(false)));
+    }
+}
+
 /// That the service is down, if a group lacks a quorum because too few of its voters run, and not only for an election.
 pub(super) fn outage(status: &Status) -> Option<Finding> {
     let runs = |voter: &&String| {
@@ -315,6 +325,25 @@ mod tests {
         let disks: Vec<_> =
             states.iter().enumerate().map(|(at, state)| disk(&format!("/{at}"), *state)).collect();
         assert_eq!(failed_nodes(&view, &disks), BTreeSet::from([1, 3, 5].map(NodeId)));
+    }
+
+    #[test]
+    fn the_node_of_an_absent_or_starting_disk_is_unreachable_before_it_is_silent() {
+        let view = view_at(&["/0", "/1", "/2", "/3", "/4"]);
+        let states = [Running, Starting, Failed, Empty];
+        let reported = (0..).zip(states).map(|(at, state)| ServerDisk {
+            node: Some(NodeId(at).to_string()),
+            ..disk(&format!("/{at}"), state)
+        });
+        let node = |at| Node { id: NodeId(at).to_string(), reachable: Some(true), ..Node::default() };
+        let (disks, nodes) = (complete(&view, reported.collect()), (0..5).map(node).collect());
+        let mut status = Status { disks, nodes, ..Status::default() };
+        mark_unreachable(&mut status);
+        let reachable = Vec::from_iter(status.nodes.iter().map(|node| node.reachable));
+        assert_eq!(reachable, [true, false, false, false, false].map(Some));
+        status.nodes[1].reachable = None;
+        mark_unreachable(&mut status);
+        assert_eq!(status.nodes[1].reachable, None);
     }
 
     #[test]

@@ -211,6 +211,7 @@ impl Report {
             index_is_corrupt: self.corrupt_index().is_some(),
             ..Status::default()
         };
+        disks::mark_unreachable(&mut status);
         let Sources { metadata, clock, .. } = &self.sources;
         let checked = checks::run(&**metadata, &**clock, &mut status).await;
         if status.groups.iter().all(|group| group.quorum) {
