@@ -88,7 +88,7 @@ fn findings(status: &Status) -> Vec<String> {
     lines
 }
 
-const UNKNOWN_REDUNDANCY: &str = "copies    unknown: a Raft group has no quorum or did not answer, or the node that answered is starting or runs a release before 0.5";
+const UNKNOWN_REDUNDANCY: &str = "copies    unknown: a node or disk is starting, a Raft group has no quorum or did not answer, or the node that answered runs a release before 0.5";
 
 pub(super) fn failures(Margin { disks, hosts }: Margin) -> String {
     format!("{} or {}", counted(disks as u64, "disk", "disks"), counted(hosts as u64, "machine", "machines"))

@@ -8,6 +8,7 @@ use openraft::errors::Fatal;
 use tokio::sync::watch;
 
 use crate::node::Group;
+use crate::types::TypeConfig;
 
 const DIVERGED: &str = "this node has acknowledged writes that the cluster's leader lacks, probably because another node was \
                         restored from a machine's backup. A restart does not help: keep this node stopped, save them with \
@@ -38,6 +39,27 @@ pub(super) async fn follow(group: Arc<Group>, failure: watch::Sender<Option<Stri
     let error = stopped.unwrap_or(Fatal::Panicked);
     if error != Fatal::Stopped {
         tracing::error!(group = id.0, %error, "a metadata replica failed");
-        failure.send_replace(Some(format!("group {}: {error}", id.0)));
+        failure.send_replace(Some(format!("group {}: {}", id.0, cause(&error))));
+    }
+}
+
+/// The part of an error that helps an operator. openraft puts its own state and the name of the cause's type before it, and offers
+/// the cause only as text.
+fn cause(error: &Fatal<TypeConfig>) -> String {
+    let text = error.to_string();
+    text.split_once("::Error: ").map_or(&*text, |(_, cause)| cause).to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use openraft::{ErrorSubject, ErrorVerb, StorageError};
+
+    #[test]
+    fn a_failed_write_is_reported_by_its_cause() {
+        let failed = std::io::Error::other("can't write 7.wal");
+        let error = StorageError::from_io_error(ErrorSubject::Logs, ErrorVerb::Write, failed);
+        assert_eq!(cause(&error.into()), "can't write 7.wal");
+        assert_eq!(cause(&Fatal::Panicked), "panicked");
     }
 }
