@@ -128,8 +128,7 @@ fn a_data_disk_that_becomes_read_only_or_full_takes_no_data_and_all_goes_on() {
     // Space is all that the full one needs; the other is used again when its node starts.
     full.empty();
     trial.kill(FIRST);
-    read_only.unmount();
-    read_only.mount();
+    read_only.remount();
     trial.revive(FIRST);
     trial.calm(10);
     let judged = trial.finish();

@@ -40,9 +40,13 @@ impl Image {
     /// The same with so many bytes, which take space only once they are written.
     pub(crate) fn sized(at: PathBuf, bytes: u64) -> Image {
         let mount = Image::blank(at, bytes);
-        run("mkfs.ext4", &["-q", "-F", "-E", "lazy_itable_init=0", text(&mount.image)]);
-        mount.mount();
+        mount.format_and_mount();
         mount
+    }
+
+    fn format_and_mount(&self) {
+        run("mkfs.ext4", &["-q", "-F", "-E", "lazy_itable_init=0", text(&self.image)]);
+        self.mount();
     }
 
     /// One with btrfs instead of ext4, which can have subvolumes but can't be made to fail.
@@ -113,6 +117,37 @@ impl Image {
     /// Leaves an empty directory.
     pub(crate) fn unmount(&self) {
         run("umount", &[text(&self.at)]);
+        // Nodes in network namespaces have copies of the mount, which end only with its directory.
+        std::fs::remove_dir(&self.at).and_then(|()| std::fs::create_dir(&self.at)).expect("it is ours");
+    }
+
+    pub(crate) fn remount(&self) {
+        self.unmount();
+        self.mount();
+    }
+
+    /// Puts an empty file system in its place.
+    pub(crate) fn replace(&self) {
+        self.unmount();
+        self.format_and_mount();
+    }
+
+    /// Takes all its space.
+    pub(crate) fn fill(&self) {
+        let filler = std::fs::File::create(self.filler()).expect("it is ours");
+        let bytes = std::fs::metadata(&self.image).expect("it is ours").len();
+        // ext4 keeps what an allocation got before it failed.
+        let allocated = rustix::fs::fallocate(&filler, rustix::fs::FallocateFlags::empty(), 0, bytes);
+        assert_eq!(allocated, Err(rustix::io::Errno::NOSPC));
+    }
+
+    /// Gives back what [`fill`](Self::fill) took.
+    pub(crate) fn empty(&self) {
+        std::fs::remove_file(self.filler()).expect("it is there");
+    }
+
+    fn filler(&self) -> PathBuf {
+        self.at.join("filler")
     }
 }
 

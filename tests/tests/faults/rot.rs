@@ -5,6 +5,7 @@ use e2e::http::metric;
 use e2e::load::KeyRing;
 use e2e::payload::Payload;
 use e2e::trial::Trial;
+use std::io::Read as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
@@ -64,13 +65,15 @@ fn changed_bytes_of_shards_are_never_read_and_are_rebuilt() {
 }
 
 /// Changes bytes where there is data; how many.
-fn flip(segments: &Path) -> u64 {
+pub(crate) fn flip(segments: &Path) -> u64 {
     let mut random = Payload::new(17);
     let mut flipped = 0;
     let files = std::fs::read_dir(segments).expect("the node has segments");
     for path in files.map(|entry| entry.expect("it is there").path()).filter(|path| path.is_file()) {
-        let file = std::fs::OpenOptions::new().write(true).open(&path).expect("it is ours");
-        let bytes = std::fs::read(&path).expect("it is ours");
+        // A running node may have compacted it meanwhile.
+        let Ok(mut file) = std::fs::OpenOptions::new().read(true).write(true).open(&path) else { continue };
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).expect("it is ours");
         // Behind the last blob lies space that was only reserved.
         let Some(last) = bytes.iter().rposition(|byte| *byte != 0) else { continue };
         for _ in 0..FLIPS {
