@@ -1,4 +1,4 @@
-//! A node that has grown: rates, memory, a restart and a new replica with ten million versions, against the same node with ten thousand.
+//! A node that has grown: rates, memory, a restart and a new replica with ten million versions, against a node with ten thousand.
 
 use super::compare::{Subject, take_turns};
 use super::context::{Context, RunError, metrics};
@@ -16,7 +16,7 @@ use esker_env::{Clock, SystemClock};
 
 const SIZE: usize = 4 << 10;
 const CLIENTS: usize = 16;
-/// Objects that are there from the beginning, and read before and after.
+/// Objects that both nodes have from the beginning, and that the compared GETs read.
 const OBJECTS: u64 = 10_000;
 /// The size of the objects that the node grows by.
 const FILLER_SIZE: usize = 100;
@@ -26,11 +26,11 @@ const MIB: f64 = (1 << 20) as f64;
 const APPLY_METRICS: [&str; 2] =
     ["esker_metadata_apply_duration_seconds", "esker_metadata_proposal_duration_seconds"];
 
-/// What a node of some size does.
-struct State {
-    put: Series,
-    get: Series,
-    apply_p99: String,
+/// What the grown node does, and the small one in turns with it.
+struct Compared {
+    put: Vec<Series>,
+    get: Vec<Series>,
+    apply_p99: [String; 2],
 }
 
 pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
@@ -40,12 +40,8 @@ pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
         let rows = what.map(|what| Row::without(what, Verdict::NotRun("only with `--long`".to_owned())));
         return Ok(rows.into());
     };
-    let esker = cx.cluster(1, &[])?.remove(0);
-    make_bucket(esker.s3(), "bench").await?;
-    let body = Payload::of_size(SIZE);
     let objects = OBJECTS.min(versions / 10);
-    fill(esker.s3(), objects, &body, |number| format!("/bench/{number:016x}")).await?;
-    let small = measure(cx, &esker, objects, "small").await?;
+    let esker = small_node(cx, objects).await?;
     let (clock, filler) = (SystemClock::new(), Payload::of_size(FILLER_SIZE));
     let path = |number| format!("/bench/m/{:016x}", spread(number));
     fill(esker.s3(), versions, &filler, path).await?;
@@ -54,15 +50,17 @@ pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
     let any = |number: u64| Call::get(path(spread(number) % versions));
     let scattered = Subject::new(&esker, Work { length: Some(FILLER_SIZE as u64), ..Work::new(&any) });
     let scattered = take_turns(cx, CLIENTS, &[&scattered]).await?.remove(0);
-    let grown = measure(cx, &esker, objects, "grown").await?;
+    let Compared { put, get, apply_p99: [grown_p99, small_p99] } =
+        compare(cx, [&esker, &small_node(cx, objects).await?], objects).await?;
     let (rss, peak) = (esker.rss_bytes()? as f64 / MIB, esker.rss_peak_bytes()? as f64 / MIB);
     let (esker, seconds) = restart(cx, esker).await?;
     settle(&esker).await?;
     let replica = add_replica(cx, &esker).await?;
     let count = grouped(versions as f64);
     let few = grouped(objects as f64);
-    let rates = |what: &str, grown: &Series, small: &Series| {
-        let ratio = grown.rate() / small.rate();
+    let rates = |what: &str, series: &[Series]| {
+        let (grown, small) = (&series[0], &series[1]);
+        let ratio = grown.ratio(small, |sample| sample.rate);
         Row::new(
             format!("{what} 4 KiB with {count} versions stored"),
             ratio,
@@ -77,11 +75,11 @@ pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
             .measured(format!("{}/s", grouped(filled))),
         Row::without(format!("GET any of {count} versions"), Verdict::Told)
             .measured(texts::server(&scattered, FILLER_SIZE)),
-        rates("PUT", &grown.put, &small.put),
-        rates("GET", &grown.get, &small.get),
+        rates("PUT", &put),
+        rates("GET", &get),
         Row::without(format!("p99 of applying with {count} versions"), Verdict::Told)
-            .measured(grown.apply_p99)
-            .floor(format!("with {few}: {}", small.apply_p99)),
+            .measured(grown_p99)
+            .floor(format!("with {few}: {small_p99}")),
         Row::new(format!("memory with {count} versions"), rss, Unit::Mebibytes, Target::AtMost(1024.0))
             .floor(format!("at most {peak:.0} MiB")),
         Row::new(
@@ -94,20 +92,27 @@ pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
     ])
 }
 
-async fn measure(cx: &Context, esker: &Process, objects: u64, name: &str) -> Result<State, RunError> {
+async fn small_node(cx: &Context, objects: u64) -> Result<Process, RunError> {
+    let esker = cx.cluster(1, &[])?.remove(0);
+    make_bucket(esker.s3(), "bench").await?;
+    fill(esker.s3(), objects, &Payload::of_size(SIZE), |number| format!("/bench/{number:016x}")).await?;
+    settle(&esker).await?;
+    Ok(esker)
+}
+
+/// The nodes take turns, because a shared machine's speed drifts during the time that growing takes.
+async fn compare(cx: &Context, nodes: [&Process; 2], objects: u64) -> Result<Compared, RunError> {
     let body = Payload::of_size(SIZE);
-    let put = |number: u64| Call::put(format!("/bench/{name}/{:016x}", spread(number)), &body);
+    let put = |number: u64| Call::put(format!("/bench/new/{:016x}", spread(number)), &body);
     let get = |number: u64| Call::get(format!("/bench/{:016x}", spread(number) % objects));
-    let put = Subject::new(esker, Work::new(&put));
-    let get = Subject::new(esker, Work { length: Some(SIZE as u64), ..Work::new(&get) });
-    let mut state = State { put: Series::default(), get: Series::default(), apply_p99: String::new() };
-    let before = metrics(esker).await?;
-    for _ in 0..cx.scale.rounds {
-        state.put.0.push(put.turn(cx, CLIENTS).await?.sample);
-        state.get.0.push(get.turn(cx, CLIENTS).await?.sample);
-    }
-    state.apply_p99 = apply_p99(&before, &metrics(esker).await?);
-    Ok(state)
+    let put = nodes.map(|node| Subject::new(node, Work::new(&put)));
+    let get = nodes.map(|node| Subject::new(node, Work { length: Some(SIZE as u64), ..Work::new(&get) }));
+    // First, or the merges that follow PUTs would fall into these turns.
+    let get = take_turns(cx, CLIENTS, &get.each_ref()).await?;
+    let before = [metrics(nodes[0]).await?, metrics(nodes[1]).await?];
+    let put = take_turns(cx, CLIENTS, &put.each_ref()).await?;
+    let after = [metrics(nodes[0]).await?, metrics(nodes[1]).await?];
+    Ok(Compared { put, get, apply_p99: [0, 1].map(|node| apply_p99(&before[node], &after[node])) })
 }
 
 /// The 99th percentile of what came between two looks at the node's metrics, as far as buckets tell it, and of what.
