@@ -105,12 +105,18 @@ async fn compare(cx: &Context, nodes: [&Process; 2], objects: u64) -> Result<Com
     let body = Payload::of_size(SIZE);
     let put = |number: u64| Call::put(format!("/bench/new/{:016x}", spread(number)), &body);
     let get = |number: u64| Call::get(format!("/bench/{:016x}", spread(number) % objects));
-    let put = nodes.map(|node| Subject::new(node, Work::new(&put)));
+    let writers = nodes.map(|node| Subject::new(node, Work::new(&put)));
     let get = nodes.map(|node| Subject::new(node, Work { length: Some(SIZE as u64), ..Work::new(&get) }));
-    // First, or the merges that follow PUTs would fall into these turns.
     let get = take_turns(cx, CLIENTS, &get.each_ref()).await?;
     let before = [metrics(nodes[0]).await?, metrics(nodes[1]).await?];
-    let put = take_turns(cx, CLIENTS, &put.each_ref()).await?;
+    let mut put = vec![Series::default(); nodes.len()];
+    for _ in 0..cx.scale.rounds {
+        for ((node, writer), series) in nodes.iter().zip(&writers).zip(&mut put) {
+            series.0.push(writer.turn(cx, CLIENTS).await?.sample);
+            // Its merges must not slow the other's turn.
+            settle(node).await?;
+        }
+    }
     let after = [metrics(nodes[0]).await?, metrics(nodes[1]).await?];
     Ok(Compared { put, get, apply_p99: [0, 1].map(|node| apply_p99(&before[node], &after[node])) })
 }
