@@ -59,14 +59,33 @@ pub fn put_until_full(server: &impl Serves, bucket: &str, body: &[u8]) -> Vec<us
 
 /// Deletes them, a hundred with each request.
 pub fn delete(server: &impl Serves, bucket: &str, numbers: impl Iterator<Item = usize>) {
+    delete_within(Duration::ZERO, server, bucket, numbers);
+}
+
+/// Deletes them from a disk below its reserve, where deletions get `SlowDown` until earlier ones have freed their space.
+pub fn delete_rationed(server: &impl Serves, bucket: &str, numbers: impl Iterator<Item = usize>) {
+    delete_within(PATIENCE, server, bucket, numbers);
+}
+
+fn delete_within(
+    patience: Duration,
+    server: &impl Serves,
+    bucket: &str,
+    numbers: impl Iterator<Item = usize>,
+) {
     let objects: Vec<String> =
         numbers.map(|number| format!("<Object><Key>object-{number}</Key></Object>")).collect();
     for some in objects.chunks(100) {
         let document = format!("<Delete><Quiet>true</Quiet>{}</Delete>", some.concat());
-        let request = Request::new("POST", &format!("/{bucket}?delete"));
-        let request = request.header("content-md5", &md5_base64(document.as_bytes())).body(document);
-        let reply = http::send(server, request).expect_status(200).text();
-        assert!(!reply.contains("<Error>"), "{reply}");
+        let deleted = eventually("the objects are deleted", patience, || {
+            let request = Request::new("POST", &format!("/{bucket}?delete"));
+            let request = request.header("content-md5", &md5_base64(document.as_bytes()));
+            let reply = http::send(server, request.body(document.as_bytes())).expect_status(200).text();
+            let errors = reply.matches("<Error>").count();
+            assert_eq!(reply.matches("<Code>SlowDown</Code>").count(), errors, "{reply}");
+            if errors == 0 { Ok(()) } else { Err(reply) }
+        });
+        deleted.unwrap_or_else(|why| panic!("{why}"));
     }
 }
 

@@ -9,7 +9,9 @@ use e2e::report::{by_length, note};
 use e2e::request::{Request, path_of};
 use e2e::server::{Options, Server, scratch_dir};
 use e2e::small_disk::SmallDisk;
-use e2e::small_objects::{OBJECT_BYTES, await_disk_use, bytes_of, check, delete, disk_use, put};
+use e2e::small_objects::{
+    OBJECT_BYTES, await_disk_use, bytes_of, check, delete, delete_rationed, disk_use, put,
+};
 use e2e::wait::eventually;
 
 const MIB: u64 = 1 << 20;
@@ -114,7 +116,7 @@ async fn a_nearly_full_disk_gets_the_space_of_scattered_small_objects_back() {
     refused.unwrap_or_else(|why| panic!("{why}"));
 
     // The live half is larger than the free space.
-    delete(&server, &bucket, (1..count).step_by(2));
+    delete_rationed(&server, &bucket, (1..count).step_by(2));
     await_disk_use(&server.data_dir().join("kv/keyspaces"), bytes_of(count / 2) + bytes_of(count) / 10);
     check(&server, &bucket, (0..count).step_by(3), |number| number % 2 == 0);
     delete(&server, &bucket, (0..count).step_by(2));
