@@ -365,8 +365,9 @@ fn an_upload_that_begins_during_the_first_pass_is_waited_for_and_its_garbage_is_
     let mut stream = connect(server.s3());
     let head = Signer::root(&server).sign(request.header("x-amz-content-sha256", UNSIGNED)).head();
     stream.write_all(&head).expect("it reads");
+    // The gateway holds up to a block back. An unfinished blob would keep its segment open, and pause the first pass instead.
+    stream.write_all(&marker.body((8 << 20) + (256 << 10))).expect("it reads");
     let stored = eventually("a blob is stored", PATIENCE, || {
-        stream.write_all(&marker.body(8 << 20)).expect("it reads");
         if marker.holders(&dirs).is_empty() { Err("not yet".to_owned()) } else { Ok(()) }
     });
     stored.unwrap_or_else(|why| panic!("{why}"));
