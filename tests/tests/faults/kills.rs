@@ -103,7 +103,7 @@ fn no_event_of_many_writes_is_lost_invented_or_out_of_order_whoever_is_killed() 
     }
     let (verdict, versions) = judge(load, bucket, &gateways).unwrap_or_else(|why| panic!("{why}"));
     let events = subscribers.check(&versions).unwrap_or_else(|why| panic!("{why}"));
-    note(&format!("notifications under {kills} kills: {events}; {verdict}"));
+    note(&format!("notifications under kills: {kills} kills; {events}; {verdict}"));
 }
 
 #[test]
