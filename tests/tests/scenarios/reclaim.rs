@@ -108,12 +108,16 @@ async fn a_nearly_full_disk_gets_the_space_of_scattered_small_objects_back() {
     });
     settled.unwrap_or_else(|why| panic!("{why}"));
     disk.fill(24 * MIB);
-    let refused = eventually("the disk counts as full", Duration::from_secs(30), || {
-        let reply =
-            http::send(&server, Request::new("PUT", &path_of(&bucket, "late")).body([7; OBJECT_BYTES]));
-        if reply.status == 507 { Ok(()) } else { Err(reply.status.to_string()) }
-    });
-    refused.unwrap_or_else(|why| panic!("{why}"));
+    // An idle node looks at the free space once a second.
+    let await_put = |what, status| {
+        let answered = eventually(what, Duration::from_secs(30), || {
+            let reply =
+                http::send(&server, Request::new("PUT", &path_of(&bucket, "late")).body([7; OBJECT_BYTES]));
+            if reply.status == status { Ok(()) } else { Err(reply.status.to_string()) }
+        });
+        answered.unwrap_or_else(|why| panic!("{why}"));
+    };
+    await_put("the disk counts as full", 507);
 
     // The live half is larger than the free space.
     delete_rationed(&server, &bucket, (1..count).step_by(2));
@@ -126,6 +130,7 @@ async fn a_nearly_full_disk_gets_the_space_of_scattered_small_objects_back() {
     let room_bytes = disk_use(server.data_dir());
     for round in 1..=by_length(1, 10) {
         let numbers = round * count..round * count + count / 5;
+        await_put("the freed space is noticed", 200);
         put(&server, &bucket, numbers.clone());
         delete(&server, &bucket, numbers);
         await_disk_use(server.data_dir(), room_bytes + bytes_of(count / 5).max(32 * MIB));
