@@ -7,11 +7,11 @@ Its argument is the pause between two people, in seconds.
 import json
 import socket
 import sys
-from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
 from http.client import HTTPException
 from itertools import count, cycle
 from pathlib import Path
+from select import select
 from urllib.parse import urlsplit
 
 from ldap_gateway import FORM, Gateway, Settings, session_in, sign_in_form
@@ -27,7 +27,7 @@ class Clients:
     """Each request goes to the next gateway."""
 
     def __init__(self, urls: list[str]) -> None:
-        self.urls, self.turns = urls, cycle(urls)
+        self.urls, self.turns, self.url = urls, cycle(urls), urls[0]
         # A failed trial removes its network, and this address with it. From another address, requests would leave the machine.
         first = urlsplit(urls[0])
         with socket.create_connection((first.hostname, first.port or 80)) as connection:
@@ -37,7 +37,8 @@ class Clients:
         """The first answer that no fault explains."""
 
         def attempt() -> Reply | None:
-            gateway = replace(sender, url=next(self.turns), patience=FROZEN_SECONDS, source=self.source)
+            self.url = next(self.turns)
+            gateway = replace(sender, url=self.url, patience=FROZEN_SECONDS, source=self.source)
             try:
                 reply = gateway.send(method, target, body, headers)
             except (OSError, HTTPException):
@@ -49,11 +50,14 @@ class Clients:
     def sign_in(self, name: str) -> Reply:
         return self.send(Store(""), "POST", "/", sign_in_form(name), FORM | {"x-forwarded-proto": "https"})
 
-    def reads(self, session: Settings) -> bool:
+    def read(self, session: Settings) -> Reply:
         keys = Store("", session["AWS_ACCESS_KEY_ID"], session["AWS_SECRET_ACCESS_KEY"])
         reply = self.send(keys, "GET", OBJECT, "", {"x-amz-security-token": session["AWS_SESSION_TOKEN"]})
         assert reply.status in (200, 403), reply
-        return reply.status == 200
+        return reply
+
+    def reads(self, session: Settings) -> bool:
+        return self.read(session).status == 200
 
 
 def visit(directory: Directory, clients: Clients, groups: dict[str, list[str]], name: str, is_denied: bool) -> Settings:
@@ -62,7 +66,9 @@ def visit(directory: Directory, clients: Clients, groups: dict[str, list[str]], 
     for group in list(groups)[: 1 + is_denied]:
         directory.replace(group, member=[*groups[group], dn])
     session = session_in(clients.sign_in(name))
-    assert all(clients.reads(session) != is_denied for _ in clients.urls), name
+    for _ in clients.urls:
+        reply = clients.read(session)
+        assert (reply.status == 200) != is_denied, f"{name} at {clients.url}: {reply}"
     # She leaves the group with the Deny last, so that she is never allowed to read.
     for group, members in groups.items():
         directory.replace(group, member=members)
@@ -88,20 +94,18 @@ def main(directory: Directory, pause: float) -> None:
     stays = session_in(clients.sign_in("bob"))
     print("ready", flush=True)
     left = []
-    with ThreadPoolExecutor(1) as pool:
-        end = pool.submit(sys.stdin.read)
-        for number in count():
-            left.append(visit(directory, clients, groups, f"person{number}", number % 2 == 1))
-            # A refused sign-in suspends her, too. The others are left to the refresh.
-            if number % 4:
-                assert clients.sign_in(f"person{number}").status == 403, "somebody who has left signs in"
-            assert clients.reads(stays), "a member is refused"
-            # A session lasts an hour.
-            if number % 100 == 99:
-                stays = session_in(clients.sign_in("bob"))
-            # sleep: a client thinks between two steps
-            if wait([end], timeout=pause).done:
-                break
+    for number in count():
+        left.append(visit(directory, clients, groups, f"person{number}", number % 2 == 1))
+        # A refused sign-in suspends her, too. The others are left to the refresh.
+        if number % 4:
+            assert clients.sign_in(f"person{number}").status == 403, "somebody who has left signs in"
+        assert clients.reads(stays), "a member is refused"
+        # A session lasts an hour.
+        if number % 100 == 99:
+            stays = session_in(clients.sign_in("bob"))
+        # sleep: a client thinks between two steps
+        if select([sys.stdin], [], [], pause)[0]:
+            break
     # Older sessions may have expired.
     eventually("all who left are refused everywhere", lambda: not any(clients.reads(it) for it in left[-200:] for _ in urls))
     assert len(left) >= 4, "too few people for all cases"
