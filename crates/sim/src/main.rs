@@ -6,6 +6,7 @@
 )]
 
 use clap::{Parser, ValueEnum as _};
+use esker_env::process_cpu_time;
 use esker_index::records::GroupCount;
 use esker_sim::coverage::{Coverage, Events};
 use esker_sim::mutants::Mutant;
@@ -104,9 +105,11 @@ fn main() -> ExitCode {
     }
 }
 
-/// The most that a seed may take, in real time. It takes some seconds; a future that never waits takes for ever, since
-/// simulated time stands still meanwhile. The rest is for sweeps that run at the lowest priority on a busy machine.
-const TIME_MAX: Duration = Duration::from_secs(1200);
+/// The most processor time that a seed may take. It takes some seconds; a future that never waits takes for ever, since
+/// simulated time stands still meanwhile.
+const CPU_TIME_MAX: Duration = Duration::from_mins(10);
+/// For a deadlock, which takes no processor time. Neither does a sweep at the lowest priority while the machine is busy.
+const REAL_TIME_MAX: Duration = Duration::from_hours(1);
 const STACK_BYTES: usize = 8 << 20;
 
 fn parse(range: &str) -> Option<Range<u64>> {
@@ -148,12 +151,18 @@ fn one(seed: u64, cli: &Cli) -> ExitCode {
     let (tell, told) = mpsc::channel();
     let work = move || drop(tell.send(run(seed, mutant, groups)));
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
-    let report = match thread.map(|_| told.recv_timeout(TIME_MAX)) {
+    let has_time = || process_cpu_time() < CPU_TIME_MAX && began.elapsed() < REAL_TIME_MAX;
+    let await_report = |_| loop {
+        match told.recv_timeout(Duration::from_secs(1)) {
+            Err(mpsc::RecvTimeoutError::Timeout) if has_time() => {}
+            ended => break ended,
+        }
+    };
+    let report = match thread.map(await_report) {
         Ok(Ok(report)) => report,
         Ok(Err(mpsc::RecvTimeoutError::Timeout)) => {
-            println!(
-                "seed {seed} FAILED: it did not end within {TIME_MAX:?}; something may go round without waiting"
-            );
+            let (real, cpu) = (began.elapsed().as_secs(), process_cpu_time().as_secs());
+            println!("seed {seed} FAILED: it did not end within {real} s, with {cpu} s of processor time");
             return ExitCode::FAILURE;
         }
         Ok(Err(mpsc::RecvTimeoutError::Disconnected)) | Err(_) => {
