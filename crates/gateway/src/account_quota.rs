@@ -39,8 +39,7 @@ pub(crate) async fn answer(
 /// What buckets call the account with this id or name.
 async fn owner(core: &Core, name: &str) -> Result<String, S3Error> {
     // Another gateway may have added it a moment ago.
-    core.identities.has_changed_since(core.identities.latest().version()).await;
-    let directory = core.identities.current()?;
+    let directory = core.identities.newest().await?;
     let by_id = directory.accounts().find(|account| account.id.to_string() == name);
     match by_id.or_else(|| directory.accounts().find(|account| account.display_name == name)) {
         Some(account) => Ok(directory.owner_name(account)),

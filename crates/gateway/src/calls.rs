@@ -293,8 +293,7 @@ impl Calls {
     ) -> Result<String, ApiError> {
         let (core, identities) = (arrival.core, &arrival.core.identities);
         // A role or provider that was made a moment ago works everywhere.
-        identities.look_now().await;
-        let directory = identities.current().map_err(|error| refusal(&error))?;
+        let directory = identities.newest().await.map_err(|error| refusal(&error))?;
         // Earlier releases can't open a session token that has claims.
         core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four).map_err(|error| refusal(&error))?;
         let wanted = call.wanted_key(&directory)?;
@@ -332,7 +331,7 @@ async fn check_caller(
     let identities = &arrival.core.identities;
     let known = identities.latest().version();
     if let Err(error) = authenticator.check_caller(head, arrival.at.access_time) {
-        if error.code != S3ErrorCode::InvalidAccessKeyId || !identities.has_changed_since(known).await {
+        if error.code != S3ErrorCode::InvalidAccessKeyId || !identities.has_changed_since(known).await? {
             return Err(error);
         }
         authenticator.check_caller(head, arrival.at.access_time)?;

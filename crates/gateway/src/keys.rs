@@ -33,7 +33,7 @@ fn required<'a>(given: &'a Query, name: &str) -> Result<&'a str, S3Error> {
 async fn position(core: &Core, given: &Query) -> Result<Option<Position>, S3Error> {
     if !given.has("after") {
         // The operator may have activated a key through another gateway a moment ago.
-        core.identities.has_changed_since(core.identities.latest().version()).await;
+        core.identities.newest().await?;
     }
     given.get("after").map(Position::parse).transpose()
 }

@@ -191,12 +191,24 @@ impl Identities {
         self.keys.key().ok_or_else(|| unavailable("This node has not got the identity key yet."))
     }
 
-    /// Looks once more before somebody is refused. Says whether there was anything new.
-    pub async fn has_changed_since(&self, version: u64) -> bool {
-        if self.latest().version() == version {
-            self.look_now().await;
+    /// The directory with every change that was acknowledged before this call, through whichever gateway.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable`.
+    pub async fn newest(&self) -> Result<Directory, S3Error> {
+        match self.look(PAUSE).await {
+            true => self.current(),
+            false => Err(unavailable(UNREADABLE)),
         }
-        self.latest().version() != version
+    }
+
+    /// Looks once more before somebody is refused, even if the version has moved: the look that moved it may have begun before
+    /// the sender's key was made.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable`, which clients retry, unlike a refusal that may be outdated.
+    pub async fn has_changed_since(&self, version: u64) -> Result<bool, S3Error> {
+        Ok(self.newest().await?.version() != version)
     }
 
     /// Commits the rows that `decide` derives from the newest directory, and returns its result. It is called again if another
@@ -359,20 +371,23 @@ fn unavailable(why: &'static str) -> S3Error {
 mod tests {
     use super::*;
     use esker_env::{SeededRandom, SystemClock};
-    use esker_rpc::MetadataError;
     use esker_rpc::testing::{Fault, FaultyMetadata, MemoryMetadata};
+    use esker_rpc::{Metadata, MetadataError};
     use esker_types::ClusterId;
     use tokio_util::task::TaskTracker;
 
     fn identities() -> (Identities, Arc<FaultyMetadata>) {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
-        let (random, tasks) = (Arc::new(SeededRandom::new(1)), TaskTracker::new());
-        let patience = Duration::from_secs(1);
         let faulty = Arc::new(FaultyMetadata::new(Arc::new(MemoryMetadata::new(Arc::clone(&clock)))));
+        (following(Arc::clone(&faulty) as _, clock), faulty)
+    }
+
+    fn following(metadata: Arc<dyn Metadata>, clock: Arc<dyn Clock>) -> Identities {
+        let (random, tasks) = (Arc::new(SeededRandom::new(1)), TaskTracker::new());
         let metadata =
-            MetadataClient::new(Arc::clone(&faulty) as _, Arc::clone(&clock), random, tasks, patience);
+            MetadataClient::new(metadata, Arc::clone(&clock), random, tasks, Duration::from_secs(1));
         let first = Account::first_of(ClusterId::from_bytes([1; 16]));
-        (Identities::new(first, metadata, clock, Arc::new(NoIdentityKey)), faulty)
+        Identities::new(first, metadata, clock, Arc::new(NoIdentityKey))
     }
 
     fn silence(metadata: &FaultyMetadata) {
@@ -396,5 +411,24 @@ mod tests {
         identities.look_now().await;
         let known = identities.current().map(drop);
         assert_eq!(known.map_err(|error| error.code), Err(ErrorCode::ServiceUnavailable));
+    }
+
+    // access 6
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_waits_for_the_newest_change_even_if_an_earlier_one_has_just_arrived() {
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let metadata = Arc::new(MemoryMetadata::new(Arc::clone(&clock)));
+        metadata.raise_level_to(FormatLevel::Three);
+        let identities = following(Arc::clone(&metadata) as _, clock);
+        let change_elsewhere = |known| {
+            let changes = vec![identities.latest().first_account_row()];
+            metadata.apply(GroupId::DIRECTORY, ChangeIdentities { known, changes }.into()).unwrap();
+        };
+        change_elsewhere(0);
+        identities.look_now().await;
+        change_elsewhere(1);
+        assert!(identities.has_changed_since(0).await.unwrap());
+        assert_eq!(identities.latest().version(), 2);
+        assert!(!identities.has_changed_since(2).await.unwrap());
     }
 }

@@ -84,8 +84,7 @@ impl Objects {
             return chosen;
         }
         // The last gateway may have registered a moment ago, and from then on nothing may be stored in clear.
-        Box::pin(self.identities.has_changed_since(directory.version())).await;
-        self.choose_key(&self.identities.current()?, name)
+        self.choose_key(&Box::pin(self.identities.newest()).await?, name)
     }
 
     /// Whether the cluster has an active key, even if that is locked here.

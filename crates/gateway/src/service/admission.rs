@@ -77,7 +77,7 @@ impl S3Service {
         if arrival.claims_signature() && depends_on_identities(&error) {
             // In a box, since it is rare and every request would be larger for it.
             let again = async {
-                match self.core.identities.has_changed_since(known).await {
+                match self.core.identities.has_changed_since(known).await? {
                     true => self.admit(arrival, progress).await,
                     false => Err(error),
                 }

@@ -55,7 +55,7 @@ impl S3Service {
         let admitted = self.admit_form(arrival, form, progress).await;
         if admitted.as_ref().is_err_and(depends_on_identities)
             && ["x-amz-signature", "signature"].iter().any(|name| form.get(name).is_some())
-            && self.core.identities.has_changed_since(known).await
+            && self.core.identities.has_changed_since(known).await?
         {
             return self.admit_form(arrival, form, progress).await;
         }

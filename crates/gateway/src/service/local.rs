@@ -49,7 +49,7 @@ impl LocalClient {
         core.identities.await_first_look().await;
         let known = core.identities.latest().version();
         let holder = authenticator.key_holder(access_key, token, self.access_time());
-        if holder.is_err() && core.identities.has_changed_since(known).await {
+        if holder.is_err() && core.identities.has_changed_since(known).await? {
             return authenticator.key_holder(access_key, token, self.access_time());
         }
         holder

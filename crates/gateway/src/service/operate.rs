@@ -167,7 +167,7 @@ impl S3Service {
         let known = self.core.identities.latest().version();
         let mut signed = authenticate();
         if signed.as_ref().is_err_and(|error| error.code == ErrorCode::InvalidAccessKeyId)
-            && self.core.identities.has_changed_since(known).await
+            && self.core.identities.has_changed_since(known).await?
         {
             signed = authenticate();
         }

@@ -127,7 +127,7 @@ impl CallContext<'_> {
         let (identities, Queue { account, name }) = (&self.arrival.core.identities, &self.queue);
         let known = identities.latest().version();
         let decision = self.arrival.sender(Some(&self.signed)).may_use_target(self.action, *account, name);
-        if decision.is_err() && identities.has_changed_since(known).await {
+        if decision.is_err() && identities.has_changed_since(known).await? {
             return self.authorize_again().await;
         }
         decision

@@ -1,7 +1,8 @@
 //! Commands whose outcome is late, lost or negative.
 
 use crate::bytes;
-use crate::support::{FakeStorage, Fault, World, is_discard};
+use crate::support::people::call;
+use crate::support::{FakeStorage, Fault, Keys, World, is_discard};
 use esker_index::command::{CommandBody, ObjectCommand};
 
 fn is_put(body: &CommandBody) -> bool {
@@ -109,4 +110,29 @@ async fn a_gateway_that_is_cut_off_makes_its_first_clients_wait_and_refuses_the_
     tokio::time::timeout(std::time::Duration::from_secs(30), served).await.expect("it is back");
     world.put("/bucket/other", "x").send().await.expect(200);
     assert!(!world.metadata.applied().iter().any(|(_, body)| is_discard(body)), "nothing was proposed");
+}
+
+// access 6
+#[tokio::test]
+async fn a_gateway_that_is_cut_off_does_not_claim_that_a_key_is_unknown() {
+    let world = World::with(FakeStorage::new(), |settings| {
+        settings.limits.unavailable = std::time::Duration::from_millis(300);
+    })
+    .await;
+    world.metadata.raise_level();
+    let keys = Keys { access_key: "MAYBENEW".to_owned(), secret_key: "made elsewhere".to_owned() };
+    let statuses = async || {
+        [
+            world.get("/").signed_by(&keys).send().await.status,
+            world.get("/_esker/Status").signed_by(&keys).send().await.status,
+            call(&world, "Action=GetCallerIdentity", Some(&keys)).await.status,
+        ]
+    };
+    assert_eq!(statuses().await, [403; 3]);
+    world.metadata.cut_off();
+    assert_eq!(statuses().await, [503; 3]);
+    assert!(
+        world.objects.identities.current().is_ok(),
+        "its view is recent enough for the keys that it knows"
+    );
 }

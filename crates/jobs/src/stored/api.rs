@@ -39,7 +39,7 @@ impl StoredJobs {
             return Err(S3Error::message(ErrorCode::InvalidArgument, message));
         }
         // A key may have been activated through another gateway a moment ago.
-        objects.identities.has_changed_since(objects.identities.latest().version()).await;
+        objects.identities.newest().await?;
         let start = Start { jobs: self, sender, given, body };
         let Prepared { route, parameters, secret } = kind.prepare(start).await?;
         let (creator, group) = (sender.creator()?, route.map_or(GroupId::DIRECTORY, |route| route.group));

@@ -342,7 +342,7 @@ impl SharedKind for StoredJobs {
             };
             self.end_step(&mut job, None, end).await?;
             // A key or a policy may have been changed through another gateway a moment ago.
-            self.objects.identities.has_changed_since(self.objects.identities.latest().version()).await;
+            self.objects.identities.look_now().await;
             Ok(job)
         })
     }

@@ -138,7 +138,7 @@ impl Creator {
         let now = objects.access_time(objects.clock.local_now());
         let mut caller = self.signer.caller(&directory, now);
         // The key may be newer than what this node knows.
-        if caller.is_none() && objects.identities.has_changed_since(directory.version()).await {
+        if caller.is_none() && objects.identities.has_changed_since(directory.version()).await? {
             caller = self.signer.caller(&objects.identities.latest(), now);
         }
         let caller = caller.ok_or_else(|| {

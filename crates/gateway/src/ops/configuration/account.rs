@@ -20,9 +20,7 @@ pub(in crate::ops) async fn run(
     let block = match input.action {
         BlockAction::Get => {
             // Another gateway may have changed it a moment ago.
-            let known = cx.core.identities.latest().version();
-            cx.core.identities.has_changed_since(known).await;
-            let block = cx.core.identities.current()?.public_access(account);
+            let block = cx.core.identities.newest().await?.public_access(account);
             return block.map(shown_block).ok_or(ErrorCode::NoSuchPublicAccessBlock.into());
         }
         BlockAction::Put => Some(block_of(document)?),
