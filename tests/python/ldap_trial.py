@@ -99,7 +99,8 @@ def main(directory: Directory, pause: float) -> None:
         # A refused sign-in suspends her, too. The others are left to the refresh.
         if number % 4:
             assert clients.sign_in(f"person{number}").status == 403, "somebody who has left signs in"
-        assert clients.reads(stays), "a member is refused"
+        reply = clients.read(stays)
+        assert reply.status == 200, f"a member is refused at {clients.url}: {reply}"
         # A session lasts an hour.
         if number % 100 == 99:
             stays = session_in(clients.sign_in("bob"))

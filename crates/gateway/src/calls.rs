@@ -16,7 +16,7 @@ use crate::telemetry::count_error;
 use crate::throttle::Throttle;
 use bytes::{Bytes, BytesMut};
 use esker_access::Action;
-use esker_iam::{Answer, ApiError, Call, CallContext, Directory, ErrorCode, UserInfo, answer};
+use esker_iam::{Answer, ApiError, Call, CallContext, Directory, ErrorCode, Service, UserInfo, answer};
 use esker_objects::authorize::{Authenticated, Scheme, Sender, is_read};
 use esker_objects::observer;
 use esker_s3::request::query::Query;
@@ -143,11 +143,12 @@ impl Calls {
                 request_trace::refused(error.code.text());
                 request_trace::explained(&error.message);
                 observer::audited(|notes| {
-                    notes.is_bad_token = matches!(
+                    let is_bad_token = matches!(
                         error.code,
                         ErrorCode::InvalidIdentityToken | ErrorCode::ExpiredTokenException
                     );
-                    if notes.is_bad_token || error.code == ErrorCode::AccessDenied {
+                    notes.is_refusal |= is_bad_token;
+                    if is_bad_token || error.code == ErrorCode::AccessDenied {
                         notes.decision = Some(error.message.chars().take(REASON_CHARS_MAX).collect());
                     }
                 });
@@ -184,7 +185,7 @@ impl Calls {
         let authenticate = || doors.authenticate(arrival, &body);
         let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
         let signed = authenticate()?;
-        let sender = arrival.after_body().sender(signed.as_ref());
+        let mut sender = arrival.after_body().sender(signed.as_ref());
         request_trace::signed_by(&sender.caller.principal);
         let call = parse_signed(&head, &body)?;
         if let Some(signed) = &signed {
@@ -207,7 +208,21 @@ impl Calls {
         // In a box, since every call would be larger for it.
         let explain = |error| Box::pin(account_removal::explain(core, &call, error));
         // Reads and refusals don't wait behind changes.
-        let answer = match decide(core, &sender, &directory, &call, id) {
+        let mut decided = decide(core, &sender, &directory, &call, id);
+        // No commit checks a refusal or a change without effect, so neither may rest on an outdated view (access 6).
+        let is_change = call.service() == Service::Iam && !is_read(call.action());
+        if decided.as_ref().map_or(true, |answer| is_change && answer.changes.is_empty())
+            && core
+                .identities
+                .has_changed_since(directory.version())
+                .await
+                .map_err(|error| refusal(&error))?
+        {
+            let newest = core.identities.latest();
+            sender = arrival.after_body().sender(authenticate()?.as_ref());
+            decided = decide(core, &sender, &newest, &call, id);
+        }
+        let answer = match decided {
             Ok(answer) => answer,
             Err(error) => return Err(explain(error).await),
         };

@@ -72,8 +72,7 @@ fn key_step(changed: u64, StepEnd { next, failures }: StepEnd) -> KeyStep {
 /// The cluster's mark with today's gateways, and the version of the identities that has it.
 async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
     // Another gateway, or this one a moment ago, may have changed the mark.
-    core.identities.look_now().await;
-    let directory = core.identities.refreshed().await?;
+    let directory = core.identities.newest().await?;
     let mut mark = directory.key_ring().cloned().unwrap_or_default();
     if let Some(topology) = core.metadata.ask(GroupId::DIRECTORY, GetTopology { newer_than: 0 }).await? {
         let gateways = topology

@@ -4,7 +4,7 @@
 //! would refuse somebody: an access key that was made a moment ago works everywhere.
 
 use crate::metadata::{MetadataClient, ProposeError};
-use crate::refusal;
+use crate::{observer, refusal};
 use bytes::Bytes;
 use esker_access::Account;
 use esker_env::Clock;
@@ -208,7 +208,9 @@ impl Identities {
     /// # Errors
     /// `ServiceUnavailable`, which clients retry, unlike a refusal that may be outdated.
     pub async fn has_changed_since(&self, version: u64) -> Result<bool, S3Error> {
-        Ok(self.newest().await?.version() != version)
+        // Or guesses at a secret would leave no trace during an outage.
+        let audit = |_: &S3Error| observer::audited(|notes| notes.is_refusal = true);
+        Ok(self.newest().await.inspect_err(audit)?.version() != version)
     }
 
     /// Commits the rows that `decide` derives from the newest directory, and returns its result. It is called again if another

@@ -36,8 +36,8 @@ pub enum Stage {
 pub struct AuditNotes {
     /// Whether the request would change something.
     pub is_change: bool,
-    /// Whether the token of an identity provider was refused, which STS answers with 400.
-    pub is_bad_token: bool,
+    /// Whether it is a refusal without the status 403: of an identity provider's token, or one that could not be confirmed.
+    pub is_refusal: bool,
     /// The access key that signed.
     pub access_key: Option<String>,
     /// What a call of IAM or STS is about.

@@ -82,8 +82,7 @@ impl AuditLog {
 
     /// Writes the line of a request that has ended, if it is to have one.
     pub(super) fn ended(&self, origin: Origin, notes: &Notes) {
-        let is_refused =
-            notes.status.is_some_and(|status| status.as_u16() == 403) || notes.audit.is_bad_token;
+        let is_refused = notes.status.is_some_and(|status| status.as_u16() == 403) || notes.audit.is_refusal;
         let is_stranger = notes.principal.is_none();
         let is_read = notes.status.is_some_and(|status| status.as_u16() < 400)
             && notes.operation.is_some_and(|name| name != "HealthCheck");
@@ -259,7 +258,7 @@ mod tests {
             operation: Some("PutObject"),
             status: Some(StatusCode::OK),
             audit: AuditNotes {
-                is_bad_token: false,
+                is_refusal: false,
                 resource: None,
                 copy_source: None,
                 is_change: true,

@@ -30,8 +30,7 @@ pub(super) async fn answer(
     call: Call,
     query: &Query,
 ) -> Result<String, S3Error> {
-    core.identities.look_now().await;
-    let (directory, group) = (core.identities.current()?, query.get("group").unwrap_or_default());
+    let (directory, group) = (core.identities.newest().await?, query.get("group").unwrap_or_default());
     // Otherwise a link would be a way around whatever guards the group's members.
     let may = |action, sender: &Sender<'_>, directory: &Directory| {
         let form = format!("Action={action}&GroupName={}&UserName=-", encode(group));

@@ -25,7 +25,7 @@ pub(super) async fn answer(
             });
         updated.await??;
     } else {
-        core.identities.look_now().await;
+        core.identities.newest().await?;
     }
     let directory = core.identities.current()?;
     let show = |held: &Arc<HeldLimit>| {

@@ -43,6 +43,9 @@ pub enum SignInError {
     /// Too many are signing in.
     #[error("Too many people are signing in. Try again in a moment.")]
     Busy,
+    /// This node can't read the identities.
+    #[error("The server can’t reach its cluster. Try again in a moment.")]
+    Unavailable,
 }
 
 impl SignIns {
@@ -110,9 +113,8 @@ impl LocalClient {
     }
 
     async fn issuer(&self, url: &str) -> Result<Issuer, SignInError> {
-        let identities = &self.service.core.identities;
-        identities.look_now().await;
-        identities.latest().issuer(url).ok_or(SignInError::Unregistered)
+        let directory = self.service.core.identities.newest().await.map_err(|_| SignInError::Unavailable)?;
+        directory.issuer(url).ok_or(SignInError::Unregistered)
     }
 
     async fn endpoints(&self, issuer: &Issuer) -> Result<Endpoints, SignInError> {

@@ -1,7 +1,7 @@
 //! Calls of IAM and STS: each needs its permission, and concurrent changes all succeed.
 
 use super::permissions::Scene;
-use super::support::people::{account, call, user};
+use super::support::people::{account, call, put_policy, user};
 use super::support::{Keys, World};
 use esker_access::Action;
 use esker_iam::Call;
@@ -81,6 +81,20 @@ async fn every_call_of_iam_and_sts_needs_a_permission() {
     }
     assert!(count > 80, "{count} calls");
     assert_eq!(scene.stored(), before, "what is refused changes nothing");
+}
+
+// access 6
+#[tokio::test]
+async fn a_call_is_not_refused_for_what_another_gateway_has_just_changed() {
+    let (first, root) = (World::newest().await, Keys::root());
+    let second = first.second().await;
+    let anna = user(&first, "anna").await;
+    call(&second, "Action=ListUsers", Some(&anna)).await.expect(403);
+    put_policy(&first, "anna", "Allow", "iam:ListUsers").await;
+    call(&second, "Action=ListUsers", Some(&anna)).await.expect(200);
+
+    call(&first, "Action=CreateUser&UserName=ben", Some(&root)).await.expect(200);
+    call(&second, "Action=CreateAccessKey&UserName=ben", Some(&root)).await.expect(200);
 }
 
 /// Creates 100 users, ten at a time and spread over these gateways. Returns how many proposals that took.
