@@ -209,9 +209,8 @@ impl Calls {
         let explain = |error| Box::pin(account_removal::explain(core, &call, error));
         // Reads and refusals don't wait behind changes.
         let mut decided = decide(core, &sender, &directory, &call, id);
-        // No commit checks a refusal or a change without effect, so neither may rest on an outdated view (access 6).
-        let is_change = call.service() == Service::Iam && !is_read(call.action());
-        if decided.as_ref().map_or(true, |answer| is_change && answer.changes.is_empty())
+        // Another gateway may have made the user or the permission a moment ago (access 6).
+        if decided.is_err()
             && core
                 .identities
                 .has_changed_since(directory.version())
@@ -231,7 +230,9 @@ impl Calls {
             core.key_uses.record().await;
             return Ok(decide(core, &sender, &core.identities.latest(), &call, id)?.document);
         }
-        if answer.changes.is_empty() {
+        // A change that seems to have no effect may have one on the newest view, which `update` reads.
+        let has_effect = !answer.changes.is_empty();
+        if !has_effect && (call.service() == Service::Sts || is_read(call.action())) {
             return Ok(answer.document);
         }
         drop(room);
@@ -250,11 +251,12 @@ impl Calls {
             }
         });
         match updated.await.unwrap_or_else(|error| Err(refusal(&error))) {
-            Ok(document) => {
+            Ok(document) if has_effect => {
                 // An imported key was unknown when the call arrived.
                 observer::audited(|notes| notes.resource = call.subjects(|_| true));
                 Ok(document)
             }
+            Ok(document) => Ok(document),
             Err(error) => Err(explain(error).await),
         }
     }

@@ -97,6 +97,21 @@ async fn a_call_is_not_refused_for_what_another_gateway_has_just_changed() {
     call(&second, "Action=CreateAccessKey&UserName=ben", Some(&root)).await.expect(200);
 }
 
+// access 6
+#[tokio::test]
+async fn a_key_that_another_gateway_has_just_deleted_is_imported_again() {
+    let (first, root) = (World::newest().await, Keys::root());
+    let second = first.second().await;
+    call(&first, "Action=CreateUser&UserName=anna", Some(&root)).await.expect(200);
+    let import = "Action=ImportAccessKey&UserName=anna&AccessKeyId=annas-key&SecretAccessKey=12345678";
+    for _ in 0..2 {
+        let imported = call(&second, import, Some(&root)).await.expect(200);
+        assert_eq!(imported.elements("Created"), ["true"]);
+        let delete = "Action=DeleteAccessKey&UserName=anna&AccessKeyId=annas-key";
+        call(&first, delete, Some(&root)).await.expect(200);
+    }
+}
+
 /// Creates 100 users, ten at a time and spread over these gateways. Returns how many proposals that took.
 async fn create_users(gateways: &[&World]) -> usize {
     gateways[0].metadata.raise_level();

@@ -129,8 +129,14 @@ async fn a_gateway_that_is_cut_off_does_not_claim_that_a_key_is_unknown() {
         ]
     };
     assert_eq!(statuses().await, [403; 3]);
+    // A stranger gets one audit line a minute.
+    world.clock.advance(std::time::Duration::from_mins(2));
+    world.objects.identities.look_now().await;
     world.metadata.cut_off();
     assert_eq!(statuses().await, [503; 3]);
+    let mut audit = world.audit.0.subscribe();
+    let audited = audit.wait_for(|lines| lines.iter().any(|line| line.contains(r#""status":503"#)));
+    drop(tokio::time::timeout(std::time::Duration::from_secs(30), audited).await.expect("it is audited"));
     assert!(
         world.objects.identities.current().is_ok(),
         "its view is recent enough for the keys that it knows"

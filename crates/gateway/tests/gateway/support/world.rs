@@ -6,8 +6,8 @@ use super::{FakeMetadata, FakeStorage};
 use async_trait::async_trait;
 use esker_env::{Clock, Load, ManualClock, OsRandom};
 use esker_gateway::{
-    Components, Gateway, GatewayFindings, Health, Listeners, LocalClient, Probe, RootCredentials, SecretKey,
-    Settings,
+    AuditSink, Components, Gateway, GatewayFindings, Health, Listeners, LocalClient, Probe, RootCredentials,
+    SecretKey, Settings,
 };
 use esker_iam::IdentityKey;
 use esker_jobs::{Jobs, NetworkSinks, UserJobComponents};
@@ -21,6 +21,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -47,6 +48,16 @@ impl Probe for FixedProbe {
     }
 }
 
+/// The audit log's lines about requests.
+#[derive(Default)]
+pub struct Audit(pub watch::Sender<Vec<String>>);
+
+impl AuditSink for Audit {
+    fn write(&self, line: String) {
+        self.0.send_modify(|lines| lines.push(line));
+    }
+}
+
 /// The audit log's lines about removals by jobs: the key, and whether the line names an error.
 #[derive(Default)]
 pub struct Removals(Mutex<Vec<(String, bool)>>);
@@ -69,6 +80,7 @@ pub struct World {
     pub storage: Arc<FakeStorage>,
     pub source: FakeSource,
     pub removals: Arc<Removals>,
+    pub audit: Arc<Audit>,
     pub findings: Arc<GatewayFindings>,
     pub objects: Arc<Objects>,
     pub local: LocalClient,
@@ -136,13 +148,13 @@ impl World {
         let s3 = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let console = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, console_address) = (s3.local_addr().unwrap(), console.local_addr().unwrap());
-        let findings = Arc::<GatewayFindings>::default();
+        let (findings, audit) = (Arc::<GatewayFindings>::default(), Arc::<Audit>::default());
         let components = Components {
             metadata: Arc::clone(&metadata) as _,
             storage: Arc::clone(&storage) as _,
             credentials: Arc::new(RootCredentials::new(ACCESS_KEY, SecretKey::new(SECRET_KEY))),
             identity_keys: Arc::new(Arc::new(IdentityKey::new([7; 32]))),
-            audit: None,
+            audit: Some(Arc::clone(&audit) as _),
             clock: Arc::clone(&clock) as _,
             random: Arc::new(OsRandom),
             probe: Arc::new(FixedProbe),
@@ -173,6 +185,7 @@ impl World {
             storage,
             source,
             removals,
+            audit,
             findings,
             objects,
             local,
