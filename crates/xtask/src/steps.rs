@@ -159,7 +159,7 @@ pub(crate) const STEPS: &[Step] = &[
     step("end to end: applications", None, 1, end_to_end_applications),
     step("end to end: partitions", Some(200), 1, end_to_end_partitions),
     step("end to end: clusters", Some(1000), 2, end_to_end_clusters),
-    step("end to end: faults", Some(1500), 6, end_to_end_faults),
+    step("end to end: faults", Some(1800), 6, end_to_end_faults),
     step("end to end: soak", None, 1, end_to_end_soak),
     step("unit and property tests", Some(500), 2, unit_tests),
 ];
@@ -314,14 +314,11 @@ fn end_to_end_upgrades(context: &Context<'_>, part: Part) -> Result<(), TaskErro
     end_to_end(context, part, "test upgrades", &["--test-threads=1", "--nocapture"], &[])
 }
 
-/// Trials wait for elections and timeouts, so several run at a time. `cargo xtask faults` measures each of them alone.
+/// Trials wait for elections and timeouts, so two run at a time; three starve one another on a slow machine.
+/// `cargo xtask faults` measures each of them alone.
 fn end_to_end_faults(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let mut args = skipping(&WAITING_FAULTS);
-    let threads = match context.length {
-        Length::Short => "--test-threads=3",
-        Length::Long => "--test-threads=2",
-    };
-    args.extend([threads, "--skip", PARTITIONS, "--skip", SOAK]);
+    args.extend(["--test-threads=2", "--skip", PARTITIONS, "--skip", SOAK]);
     end_to_end(context, part, "test faults", &args, &[])
 }
 

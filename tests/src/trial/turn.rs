@@ -1,11 +1,11 @@
 //! How many trials run at a time.
 //!
-//! A trial waits for elections, timeouts and repairs for much of its time, so three share a machine of two cores well. With more
+//! A trial waits for elections, timeouts and repairs for much of its time, so two share a machine of two cores well. With more
 //! of them, what is measured would be the others' load. A run with one test thread measures each trial alone.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-const TRIALS_MAX: usize = 3;
+const TRIALS_MAX: usize = 2;
 
 static RUNNING: Mutex<usize> = Mutex::new(0);
 static ENDED: Condvar = Condvar::new();
