@@ -265,10 +265,11 @@ fn documentation(context: &Context<'_>, _: Part) -> Result<(), TaskError> {
 fn simulation(context: &Context<'_>, part: Part) -> Result<(), TaskError> {
     let (seeds, coverage) = match context.length {
         // One round of all features, a seed that erases, one with the events of coding that the round misses, one that upgrades
-        // further groups, two with starts that apply a file, which also thin versions, one that locks keys and has access logs, and
+        // further groups, three with starts that apply a file, two of which thin versions, one that locks keys and has access logs, and
         // two with a directory and a limit, and one that refuses a namesake.
         Length::Short => (
-            "0..14,20..21,35..36,44..45,116..117,206..207,220..221,291..292,313..314,4793..4794".to_owned(),
+            "0..14,20..21,35..36,44..45,116..117,206..207,220..221,247..248,291..292,313..314,4793..4794"
+                .to_owned(),
             "common",
         ),
         Length::Long => (format!("{:?}", part.seeds(5000)), "all"),
