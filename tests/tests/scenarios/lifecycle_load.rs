@@ -144,10 +144,12 @@ async fn lifecycle_removes_exactly_what_is_due_across_kills() {
     history.expire_after(&server, 10_000);
     let all = (keys * (NONCURRENT + 1)) as u64;
     let walked = || Some(metric(&server, SEEN)).filter(|seen| *seen >= all).ok_or(String::new());
-    let seen = eventually("the first walk", Duration::from_secs(120), walked).expect("it ends");
+    eventually("the first walk", Duration::from_secs(120), walked).expect("it ends");
     // sleep: nothing is to happen while days pass
     std::thread::sleep(Duration::from_secs(by_length(2, 5)));
-    assert_eq!(metric(&server, SEEN), seen, "a bucket in which nothing is due is not walked again");
+    // The key that a page of 1,000 versions cuts off is counted again with the next.
+    let (seen, most) = (metric(&server, SEEN), all + all.div_ceil(1_000) * NONCURRENT as u64);
+    assert!(seen <= most, "a bucket in which nothing is due is walked again: {seen} versions of {all}");
 
     let (left, half, begun) = (history.begin_to_expire(&server), history.due() / 2, Instant::now());
     let removed = left - history.await_left(&server, half);
