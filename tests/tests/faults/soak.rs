@@ -29,6 +29,8 @@ const MIB: u64 = 1 << 20;
 const DISK_BYTES: u64 = 4096 * MIB;
 /// In a shorter run, caches and the first segments are still filling during the middle third.
 const LEVEL_AFTER: Duration = Duration::from_mins(45);
+/// Two rounds for each third. A slow machine needs more than an hour for them.
+const MIN_ROUNDS: usize = 6;
 /// Acknowledged during each fault.
 const WRITES: usize = 100;
 
@@ -112,7 +114,8 @@ fn nothing_is_lost_in_an_hour_of_faults_and_resources_level_off() {
     let mut judged = trial.finish();
     let first = judged.written.clone();
     let mut samples = vec![sample(&judged, 1, begun)];
-    while begun.elapsed() < length {
+    let judges_resources = length >= LEVEL_AFTER;
+    while begun.elapsed() < length || judges_resources && samples.len() < MIN_ROUNDS {
         people.check();
         judged = play(judged.again(), &disk).finish();
         judged.remove_buckets();
@@ -121,7 +124,7 @@ fn nothing_is_lost_in_an_hour_of_faults_and_resources_level_off() {
     people.finish();
     judged.cluster.nodes().iter().for_each(|node| first.read_all_through(node));
 
-    if length < LEVEL_AFTER {
+    if !judges_resources {
         return note(&format!("{NAME}: too short to tell whether resources level off"));
     }
     let leaks = leaks(&samples);
@@ -247,10 +250,10 @@ fn leaks(samples: &[Sample]) -> Vec<String> {
 
 /// The mean of the last third may exceed that of the middle third by a tenth and `slack`. The first third is for warming up.
 fn levels_off(values: &[u64], slack: u64) -> Result<(), String> {
-    let third = values.len() / 3;
-    if third < 2 {
+    if values.len() < MIN_ROUNDS {
         return Err("too few rounds to tell".to_owned());
     }
+    let third = values.len() / 3;
     let mean = |values: &[u64]| values.iter().sum::<u64>() / third as u64;
     let (middle, last) = values[values.len() - 2 * third..].split_at(third);
     match (mean(middle), mean(last)) {
