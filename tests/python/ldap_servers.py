@@ -32,6 +32,7 @@ allow bind_anon_dn
 database mdb
 directory slapd-data
 dbnosync
+index objectClass,entryUUID eq
 suffix {DOMAIN}
 rootdn cn=admin,{DOMAIN}
 rootpw {ADMIN_SECRET}

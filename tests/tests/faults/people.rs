@@ -15,6 +15,7 @@ use tempfile::TempDir;
 pub(crate) struct People {
     script: Child,
     lines: Lines<BufReader<ChildStdout>>,
+    pause: Duration,
     _home: TempDir,
 }
 
@@ -28,7 +29,7 @@ impl People {
         script.env("ESKER_BIN", binary().canonicalize().expect("the binary exists"));
         let mut script = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it starts");
         let lines = BufReader::new(script.stdout.take().expect("piped")).lines();
-        People { script, lines, _home: home }
+        People { script, lines, pause, _home: home }
     }
 
     /// Adds what gateways need to use the directory.
@@ -37,8 +38,10 @@ impl People {
             serde_json::from_str(&self.line()).expect("the gateways' settings");
         let directory =
             settings["ESKER_LDAP_URL"].trim_start_matches("ldaps://").parse().expect("an address");
+        // A refresh looks up everybody who ever came. At one a second, that would slow a long trial down more and more.
+        let interval = format!("{}s", self.pause.as_secs().max(1));
         (settings.iter().fold(options.sharing(directory), |options, (name, value)| options.env(name, value)))
-            .env("ESKER_LDAP_REFRESH_INTERVAL", "1s")
+            .env("ESKER_LDAP_REFRESH_INTERVAL", &interval)
             .env("ESKER_TRUSTED_PROXIES", "127.0.0.0/8,10.77.0.0/16")
     }
 
