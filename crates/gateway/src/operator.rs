@@ -237,6 +237,7 @@ mod tests {
             address: String::new(),
             peers: Vec::new(),
             levels: Levels::FIRST,
+            metadata_nodes: Vec::new(),
         };
         let control = ScriptedControl::good(hello, "{}");
         for (action, query) in [

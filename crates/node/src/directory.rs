@@ -1,5 +1,5 @@
 //! Which nodes to ask for what only metadata nodes know: those of the topology, once it is known, and until then
-//! whoever of the known addresses is a member.
+//! whoever of the known addresses is a member, and the metadata nodes that those name.
 
 use crate::address_book::AddressBook;
 use crate::forming::{Answer, Peers, ask, exact_address};
@@ -7,6 +7,7 @@ use esker_cluster::{ClusterView, ViewHandle};
 use esker_rpc::JoinStage;
 use esker_rpc::grpc::RemoteMetadata;
 use esker_types::{ClusterId, NodeId, NodeRole};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -71,9 +72,10 @@ impl Directory {
         });
     }
 
+    /// The only known members may have no replica themselves, such as the seed of `--join`, or a new disk's sibling.
     async fn members_met(&self) -> Vec<(NodeId, String)> {
         let addresses = self.address_book.all();
-        let mut members = Vec::new();
+        let (mut members, mut named) = (Vec::new(), BTreeSet::new());
         for (address, answer) in ask(&*self.peers, addresses.iter()).await {
             if let Answer::Said(hello) = answer
                 && hello.cluster == Some(self.cluster)
@@ -81,8 +83,11 @@ impl Directory {
                 && hello.node != self.node
             {
                 members.push((hello.node, exact_address(address, &hello)));
+                named.extend(hello.metadata_nodes);
             }
         }
+        named.retain(|(node, _)| *node != self.node && members.iter().all(|(met, _)| met != node));
+        members.extend(named);
         members
     }
 }

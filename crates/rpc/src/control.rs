@@ -32,6 +32,8 @@ pub struct Hello {
     pub peers: Vec<String>,
     /// The format levels that it knows and uses.
     pub levels: Levels,
+    /// The nodes with the metadata role and their addresses, as far as it knows them. Releases up to 0.5.0 name none.
+    pub metadata_nodes: Vec<(NodeId, String)>,
 }
 
 /// The format levels of a node.

@@ -28,6 +28,19 @@ async fn a_node_that_joins_later_gets_its_share_and_serves_everything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_the_index_joins_through_another_that_has_none() {
+    let mut cluster = Cluster::of(1);
+    let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
+    fill(&bucket, 0..5).await;
+    for seed in 0..2 {
+        let seed = cluster.node(seed).cluster_address();
+        let new = cluster.add_with(&["--join", &seed, "--roles", "gateway,storage"]);
+        cluster.node(new).await_line("Ready", PATIENCE);
+    }
+    assert_all_there(&cluster, 2, &bucket, 0..5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_whose_directory_was_deleted_comes_back_as_a_new_one_and_gets_everything_again() {
     let mut cluster = Cluster::start(Options::nodes(3).args(&["--audit-log", "-", "--log", "debug"]));
     let secrets = Secrets::store(cluster.node(1), 20);

@@ -8,6 +8,7 @@ use super::status::{FORMAT, Status};
 use super::{address, agreed, shards, stakes, upgrade};
 use crate::address_book::AddressBook;
 use crate::backup_service::BackupService;
+use crate::directory::metadata_nodes;
 use crate::disks::DiskSet;
 use crate::forming::{Founding, Peers, Waiting};
 use crate::identity_key::KeyKeeper;
@@ -243,11 +244,13 @@ pub(super) fn json(told: &impl serde::Serialize) -> Result<String, ControlError>
 #[async_trait]
 impl Control for NodeControl {
     async fn hello(&self) -> Result<Hello, ControlError> {
+        let Some(member) = self.member.get() else { return Ok(self.founding.hello()) };
         // An empty node would adopt the cluster that the answer names.
-        match self.member.get().and_then(|member| member.rivals.refusal()) {
-            Some(why) => Err(ControlError::Unavailable(why)),
-            None => Ok(self.founding.hello()),
+        if let Some(why) = member.rivals.refusal() {
+            return Err(ControlError::Unavailable(why));
         }
+        let metadata_nodes = member.views.latest().as_deref().map(metadata_nodes).unwrap_or_default();
+        Ok(Hello { metadata_nodes, ..self.founding.hello() })
     }
 
     async fn form(&self, formation: Formation) -> Result<(), ControlError> {

@@ -63,7 +63,15 @@ mod tests {
             let (stage, address, levels) = (JoinStage::Empty, (*asked).to_owned(), Levels::FIRST);
             (
                 address.clone(),
-                Answer::Said(Hello { node, cluster: None, stage, address, peers: list(peers), levels }),
+                Answer::Said(Hello {
+                    node,
+                    cluster: None,
+                    stage,
+                    address,
+                    peers: list(peers),
+                    levels,
+                    metadata_nodes: Vec::new(),
+                }),
             )
         };
         expanded(&own, &answers.iter().map(answer).collect()).join(" ")

@@ -110,7 +110,7 @@ impl Founding {
         };
         let (address, peers) = (self.address.clone(), self.peers.borrow().clone());
         let levels = Levels { newest: FormatLevel::NEWEST, marked: self.dir.level() };
-        Hello { node: self.dir.node(), cluster, stage, address, peers, levels }
+        Hello { node: self.dir.node(), cluster, stage, address, peers, levels, metadata_nodes: Vec::new() }
     }
 
     /// Belongs to a cluster that another node forms, if it may.

@@ -55,7 +55,15 @@ pub fn delete(target: Target) -> DeleteObject {
 /// A member's greeting, at the first format level.
 pub fn hello(node: NodeId, address: &str) -> Hello {
     let (stage, address) = (JoinStage::Member, address.to_owned());
-    Hello { node, cluster: None, stage, address, peers: Vec::new(), levels: Levels::FIRST }
+    Hello {
+        node,
+        cluster: None,
+        stage,
+        address,
+        peers: Vec::new(),
+        levels: Levels::FIRST,
+        metadata_nodes: Vec::new(),
+    }
 }
 
 /// A node with every role, no zone and a weight of 1.

@@ -159,7 +159,15 @@ mod tests {
         let cut_off = CancellationToken::new();
         let accepted = switchboard.attach(&format!("/d{node}"), cut_off.clone());
         let (stage, address, peers) = (JoinStage::Member, String::new(), Vec::new());
-        let hello = Hello { node: NodeId(node), cluster: None, stage, address, peers, levels: Levels::FIRST };
+        let hello = Hello {
+            node: NodeId(node),
+            cluster: None,
+            stage,
+            address,
+            peers,
+            levels: Levels::FIRST,
+            metadata_nodes: Vec::new(),
+        };
         let routes = with_control(Routes::default(), Arc::new(ScriptedControl::good(hello, "")));
         let guard = Guard::new(identity(node, 7));
         tokio::spawn(serve(accepted.data, Plane::Data, routes, guard, CancellationToken::new()));

@@ -20,7 +20,8 @@ fn cluster() -> ClusterId {
 fn hello(stage: JoinStage, cluster: Option<ClusterId>) -> Hello {
     let peers = vec!["a:1".to_owned(), "b:2".to_owned()];
     let levels = Levels { newest: FormatLevel::NEWEST, marked: FormatLevel::One };
-    Hello { node: NodeId(u64::MAX), cluster, stage, address: "a:1".to_owned(), peers, levels }
+    let metadata_nodes = vec![(NodeId(2), "b:2".to_owned())];
+    Hello { node: NodeId(u64::MAX), cluster, stage, address: "a:1".to_owned(), peers, levels, metadata_nodes }
 }
 
 /// The node behind `control` is `node`.

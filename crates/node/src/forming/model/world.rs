@@ -117,6 +117,7 @@ impl World {
             address,
             peers,
             levels: Levels::FIRST,
+            metadata_nodes: Vec::new(),
         })
     }
 

@@ -23,6 +23,7 @@ pub(super) fn hello(hello: Hello) -> proto::Hello {
         peers: hello.peers,
         newest_level: hello.levels.newest.number().into(),
         marked_level: hello.levels.marked.number().into(),
+        metadata_nodes: hello.metadata_nodes.into_iter().map(member).collect(),
     }
 }
 
@@ -36,7 +37,16 @@ pub(super) fn read_hello(hello: proto::Hello) -> Option<Hello> {
     let cluster = if hello.cluster.is_empty() { None } else { Some(read_cluster(&hello.cluster)?) };
     let levels = Levels { newest: read_level(hello.newest_level), marked: read_level(hello.marked_level) };
     let (address, peers) = (hello.address, hello.peers);
-    Some(Hello { node: NodeId(hello.node), cluster, stage, address, peers, levels })
+    let metadata_nodes = hello.metadata_nodes.into_iter().map(read_member).collect();
+    Some(Hello { node: NodeId(hello.node), cluster, stage, address, peers, levels, metadata_nodes })
+}
+
+fn member((node, address): (NodeId, String)) -> proto::Member {
+    proto::Member { node: node.0, address }
+}
+
+fn read_member(member: proto::Member) -> (NodeId, String) {
+    (NodeId(member.node), member.address)
 }
 
 /// A format level, as far as this release knows it: a later one is the newest that it can speak of.
@@ -74,7 +84,6 @@ fn read_cluster(bytes: &Bytes) -> Option<ClusterId> {
 }
 
 pub(super) fn formation(formation: Formation) -> proto::FormRequest {
-    let member = |(node, address): (NodeId, String)| proto::Member { node: node.0, address };
     proto::FormRequest {
         cluster: cluster(formation.cluster),
         members: formation.members.into_iter().map(member).collect(),
@@ -82,10 +91,9 @@ pub(super) fn formation(formation: Formation) -> proto::FormRequest {
 }
 
 pub(super) fn read_formation(request: proto::FormRequest) -> Option<Formation> {
-    let member = |member: proto::Member| (NodeId(member.node), member.address);
     Some(Formation {
         cluster: read_cluster(&request.cluster)?,
-        members: request.members.into_iter().map(member).collect(),
+        members: request.members.into_iter().map(read_member).collect(),
     })
 }
 
