@@ -225,7 +225,7 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet:
-              path: /health/ready
+              path: /health/ready?draining=fail
               port: console
             periodSeconds: 2
             timeoutSeconds: 5

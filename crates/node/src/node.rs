@@ -32,7 +32,7 @@ use esker_gateway::IdentityKeys;
 use esker_kv::Engine;
 use esker_rpc::{AdminApi, BlobStore, Control, Metadata, Storage};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
-use esker_types::NodeRole;
+use esker_types::{NodeId, NodeRole};
 use futures::future::LocalBoxFuture;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -199,6 +199,10 @@ impl Node {
         access.go_on(unjoined_node.control.clone().watch_space());
         access.go_on(unjoined_node.control.clone().watch_findings());
         access.go_on(unjoined_node.control.clone().call_roll(unjoined_node.dial.clone()));
+    }
+
+    pub(crate) fn id(&self) -> NodeId {
+        self.unjoined_node.dir.node()
     }
 
     /// The node's connection to the metadata layer.

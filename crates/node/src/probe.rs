@@ -11,9 +11,10 @@ use esker_cluster::background::{Background, NodeLiveness, unwritable_groups};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_gateway::{Health, Probe};
 use esker_index::query::GetGroupSummary;
+use esker_rpc::transport::NodeAddress;
 use esker_rpc::{Metadata, MetadataExt as _};
 use esker_storage::NodeStore;
-use esker_types::{FormatLevel, GroupId, NodeId};
+use esker_types::{FormatLevel, GroupId, NodeId, NodeState};
 use futures::future::{join, join_all};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -35,6 +36,7 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a node that has started knows of itself and its cluster.
 pub struct NodeProbe {
+    pub(crate) node: NodeId,
     /// The topology.
     pub views: ViewHandle,
     /// None without the metadata role.
@@ -127,6 +129,14 @@ impl NodeProbe {
         };
         join_all(further.into_iter().map(check).collect::<Vec<_>>()).await.into_iter().flatten().collect()
     }
+}
+
+/// Whether the process of this node has no active node left. One disk of several may be drained while it serves on.
+fn is_draining(view: &ClusterView, node: NodeId) -> bool {
+    let Some(own) = view.node(node) else { return false };
+    let process = NodeAddress::parse(&own.info.address).process();
+    let mut active = view.nodes().iter().filter(|(_, record)| record.state == NodeState::Active);
+    !active.any(|(_, record)| NodeAddress::parse(&record.info.address).process() == process)
 }
 
 const NO_PLACES: &str = "data has no places yet: the storage nodes are being waited for";
@@ -241,6 +251,10 @@ impl Probe for ConsoleProbe {
         Health::of(self.check().err().into_iter().collect())
     }
 
+    fn is_draining(&self) -> bool {
+        self.node().is_some_and(|own| own.views.latest().is_some_and(|view| is_draining(&view, own.node)))
+    }
+
     fn refusal(&self) -> Option<String> {
         self.node.borrow().as_ref()?.rivals.refusal()
     }
@@ -283,7 +297,6 @@ mod tests {
     use esker_cluster::topology::Topology;
     use esker_rpc::testing::sample;
     use esker_rpc::{DiskCondition, DiskState, DiskUsage, StorageUsage};
-    use esker_types::NodeState;
 
     /// Four nodes, the last of them lost, and groups of which each is `(replicas, target)`.
     fn view(groups: &[(&[u64], &[u64])]) -> ClusterView {
@@ -295,6 +308,23 @@ mod tests {
             .zip(groups)
             .map(|(group, (replicas, target))| sample::placement(group, 1, replicas, target));
         ClusterView::new(sample::topology((1..=4).map(node), placements))
+    }
+
+    #[test]
+    fn a_process_is_draining_once_none_of_its_nodes_is_active() {
+        use NodeState::{Active, Draining, Removed};
+        let nodes = [
+            (1, Active, "a:1/x"),
+            (2, Draining, "a:1/y"),
+            (3, Draining, "b:1/x"),
+            (4, Removed, "b:1/y"),
+            (5, Draining, "c:1"),
+            (6, Active, ""),
+        ];
+        let nodes = nodes.map(|(id, state, address)| sample::node(id, state, address, "host"));
+        let view = ClusterView::new(sample::topology(nodes, []));
+        let draining = Vec::from_iter((1..=7).filter(|id| is_draining(&view, NodeId(*id))));
+        assert_eq!(draining, [3, 4, 5]);
     }
 
     fn signs(silent_seconds: u64, disk: DiskState) -> NodeLiveness {

@@ -89,6 +89,7 @@ impl StartedNode {
     pub fn probe(&self, leaving: &CancellationToken) -> Arc<NodeProbe> {
         let node = &self.node;
         Arc::new(NodeProbe {
+            node: node.id(),
             metadata: node.access().metadata.clone(),
             identity_key: node.identity_key(),
             is_past_key: false.into(),

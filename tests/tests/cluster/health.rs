@@ -48,6 +48,32 @@ fn a_cluster_is_healthy_with_a_majority_and_not_without_and_is_again_when_it_is_
 }
 
 #[test]
+fn a_draining_node_fails_only_the_probe_that_asks_for_that() {
+    const STRICT: &str = "/health/ready?draining=fail";
+    let mut cluster = Cluster::of(1);
+    let gateway = cluster.add_with(&["--join", &cluster.node(0).cluster_address(), "--roles", "gateway"]);
+    let await_status = |index: usize, path: &str, status: u16| {
+        let request = format!("GET {path} HTTP/1.1\r\nhost: node\r\nconnection: close\r\n\r\n");
+        let told = eventually(&format!("{path} is {status}"), PATIENCE, || {
+            match try_exchange(cluster.node(index).console(), request.as_bytes(), PATIENCE) {
+                Ok(reply) if reply.status == status => Ok(()),
+                Ok(reply) => Err(reply.text().to_string()),
+                Err(error) => Err(error.to_string()),
+            }
+        });
+        told.unwrap_or_else(|why| panic!("{why}"));
+    };
+    let address = cluster.node(gateway).cluster_address();
+    await_status(gateway, STRICT, 200);
+    cluster.admin(0, &["node", "drain", &address]).success();
+    await_status(gateway, STRICT, 503);
+    await_status(gateway, "/health/ready", 200);
+    await_status(0, STRICT, 200);
+    cluster.admin(0, &["node", "undrain", &address]).success();
+    await_status(gateway, STRICT, 200);
+}
+
+#[test]
 fn a_node_that_waits_to_be_added_is_live_and_not_ready() {
     let mut cluster = Cluster::launch(Options::nodes(0)).unwrap_or_else(|why| panic!("{why}"));
     let waiting = cluster.add_with(&["--await-join"]);

@@ -251,6 +251,14 @@ fn pods_avoid_one_another_by_host_name_beside_any_affinity_that_is_given() {
 }
 
 #[test]
+fn the_job_that_shrinks_allows_the_configured_notice() {
+    let manifests = Chart::new("esker").set(&["settings.stop_notice=30s"]).render();
+    let job = &manifests.get("Job", "esker-shrink")["spec"]["template"]["spec"]["containers"][0];
+    let notice = json!({ "name": "ESKER_STOP_NOTICE", "value": "30s" });
+    assert!(job["env"].as_array().expect("a list").contains(&notice), "{job}");
+}
+
+#[test]
 fn upgrades_remove_nodes_only_if_shrink_to_says_so_and_rollbacks_never() {
     let cases = [
         (&["image.tag=next"][..], false),

@@ -32,10 +32,16 @@ pub async fn members_at(
 }
 
 /// Drains and removes the nodes at these addresses. Returns those of the addresses at which the cluster knew a node.
+/// A removed node ends at once, so none is removed before `notice` has passed, in which clients can be sent elsewhere.
 ///
 /// # Errors
 /// A node may not be drained: then none is. Whatever takes longer is waited for.
-pub async fn retire(reach: ClusterAccess, host: &Host, addresses: &[String]) -> Result<Vec<String>, Error> {
+pub async fn retire(
+    reach: ClusterAccess,
+    host: &Host,
+    addresses: &[String],
+    notice: Duration,
+) -> Result<Vec<String>, Error> {
     let session = reach.connect(host)?;
     let status = session.status().await?;
     let known: Vec<&Node> =
@@ -52,6 +58,9 @@ pub async fn retire(reach: ClusterAccess, host: &Host, addresses: &[String]) -> 
             drained.push(id);
         }
         left.push(id);
+    }
+    if !left.is_empty() {
+        sleep(notice).await;
     }
     await_removed(&session, left).await?;
     Ok(addresses.iter().filter(|address| known.iter().any(|node| is_at(node, address))).cloned().collect())

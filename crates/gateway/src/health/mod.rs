@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use esker_tls::ServerTls;
 use futures::future::BoxFuture;
 use hyper::body::Incoming;
-use hyper::http::{Method, Request, StatusCode};
+use hyper::http::{Method, Request, StatusCode, Uri};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -24,12 +24,19 @@ use tokio_util::sync::CancellationToken;
 
 /// Connections of the console: a few scrapers, not clients.
 const CONNECTIONS_MAX: usize = 64;
+/// A draining node can serve, so only a probe that asks for it takes the node out of service before its removal ends the process.
+const FAIL_IF_DRAINING: &str = "draining=fail";
 
 /// What the console asks of the process around it. Answers come within seconds, whatever has failed.
 #[async_trait]
 pub trait Probe: Send + Sync + 'static {
     /// Whether this node can serve requests now.
     async fn ready(&self) -> Health;
+
+    /// Whether every node of this process is being drained, or has left the cluster.
+    fn is_draining(&self) -> bool {
+        false
+    }
 
     /// What an operator should know although requests may be served, one line each: a failed disk, say.
     fn remarks(&self) -> Vec<String> {
@@ -91,7 +98,7 @@ impl Handler for HealthService {
         if let Some(slot) = self.content.pages.as_ref().filter(|_| pages::is_for_pages(&request)) {
             return slot.answer(request, peer, &self.page_permit).await;
         }
-        let mut reply = self.answer(peer.wire, request.method(), request.uri().path()).await;
+        let mut reply = self.answer(peer.wire, request.method(), request.uri()).await;
         if request.method() == Method::HEAD {
             *reply.body_mut() = ReplyBody::Empty;
         }
@@ -114,7 +121,8 @@ impl HealthService {
     }
 
     /// Probes and scrapers are answered however they come. All else needs TLS, if the port has it.
-    async fn answer(&self, wire: Wire, method: &Method, path: &str) -> Reply {
+    async fn answer(&self, wire: Wire, method: &Method, uri: &Uri) -> Reply {
+        let path = uri.path();
         if !matches!(*method, Method::GET | Method::HEAD) {
             return text(StatusCode::METHOD_NOT_ALLOWED, "GET and HEAD only\n");
         }
@@ -132,9 +140,14 @@ impl HealthService {
                 Wire::Plain | Wire::Tls => text(StatusCode::NOT_FOUND, "not found; / lists what is here\n"),
             };
         };
+        let is_strict =
+            uri.query().is_some_and(|query| query.split('&').any(|pair| pair == FAIL_IF_DRAINING));
         let (health, remarks) = match check {
             // That this is answered is the answer.
             Check::Live => (Health::Ok, Vec::new()),
+            Check::Ready if is_strict && probe.is_draining() => {
+                (Health::Failing(vec!["the node is being drained".to_owned()]), probe.remarks())
+            }
             Check::Ready => (probe.ready().await, probe.remarks()),
             Check::Cluster => (probe.cluster().await, Vec::new()),
         };

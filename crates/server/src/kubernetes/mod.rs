@@ -9,8 +9,10 @@ mod trial;
 use api::Pod;
 use clap::{Args, Subcommand};
 use esker_cli::admin::ClusterAccess;
+use esker_types::units::parse_duration;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 pub(crate) const HELP: &str = "\
 The Helm chart runs these commands in pods.
@@ -56,6 +58,9 @@ pub(crate) struct Shrink {
     // A variable for the same reason: a job of its own would fail on an older image.
     #[arg(long, env = "ESKER_RECORD_STORE")]
     record_store: bool,
+    /// How long proxies and load balancers need to notice that a pod is not ready
+    #[arg(long, env = "ESKER_STOP_NOTICE", value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
+    stop_notice: Duration,
     /// The service that gives the pods their names
     #[arg(long, value_name = "NAME")]
     service: String,

@@ -7,9 +7,14 @@ use super::{KubernetesError, Shrink};
 use crate::host::host;
 use esker_cli::admin::{members_at, retire};
 use hyper::{Method, StatusCode};
+use std::time::Duration;
+
+/// Until a draining pod counts as not ready: a second to read the topology, two failed probes in four, and a margin.
+const UNREADY_AFTER: Duration = Duration::from_secs(7);
 
 pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
-    let Shrink { set, nodes, keep_nodes, record_store, service, port, claim, pod, reach } = given;
+    let Shrink { set, nodes, keep_nodes, record_store, stop_notice, service, port, claim, pod, reach } =
+        given;
     let api = pod.api()?;
     if record_store {
         record_if_ready(&api, &set, Orphan::Leave).await?;
@@ -37,7 +42,7 @@ pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
             members.join(", ")
         )));
     }
-    let removed = retire(reach, &host(), &addresses).await?;
+    let removed = retire(reach, &host(), &addresses, UNREADY_AFTER.saturating_add(stop_notice)).await?;
     // A volume of which the cluster knows nothing is none of its nodes'.
     for (_, pod) in going.iter().filter(|(address, _)| removed.contains(address)) {
         for claim in &claim {

@@ -60,6 +60,10 @@ spec:
             {{- end }}
             - name: ESKER_RECORD_STORE
               value: "true"
+            {{- with $.Values.settings.stop_notice }}
+            - name: ESKER_STOP_NOTICE
+              value: {{ join "," . | quote }}
+            {{- end }}
             - name: ESKER_ENDPOINT
               value: {{ include "esker.nodes" $ }}:9100
             {{- include "esker.secretEnv" (list $ "ESKER_CLUSTER_SECRET" "cluster-secret") | nindent 12 }}

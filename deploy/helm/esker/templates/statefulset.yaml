@@ -231,7 +231,7 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet:
-              path: /health/ready
+              path: /health/ready?draining=fail
               port: {{ include "esker.healthPort" . }}
             periodSeconds: 2
             timeoutSeconds: 5
