@@ -242,6 +242,7 @@ pub(crate) struct SettingsSource {
 
     /// URL of an OpenID Connect provider that needs --oidc-ca-file or --oidc-token-file, exactly as its tokens have it in iss,
     /// such as https://kubernetes.default.svc.cluster.local. It must still be registered in IAM [default: no such provider]
+    #[allow(rustdoc::bare_urls, reason = "this is the text of --help")]
     #[arg(long, env = "ESKER_OIDC_ISSUER", value_name = "URL")]
     pub(super) oidc_issuer: Option<String>,
 
